@@ -1,4 +1,4 @@
-import type { CommandSpec, Family } from "../packages/server/src/core/command/index.ts";
+import type { CommandSpec, Family } from "../packages/server/src/core/execution/commands/index.ts";
 import type { MetricDefinition } from "../packages/server/src/front/metrics/index.ts";
 
 export function commandsPage(commands: readonly CommandSpec[], families: Readonly<Record<string, Family>>): string;

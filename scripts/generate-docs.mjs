@@ -227,7 +227,7 @@ if (argv[1] !== undefined && import.meta.url === pathToFileURL(argv[1]).href) {
   const dist = join(root, "packages", "server", "dist");
   const core = join(dist, "core");
   const { allCommands, commandsByOpcode, FAMILIES } = await import(
-    pathToFileURL(join(core, "command", "index.js")).href
+    pathToFileURL(join(core, "execution", "commands", "index.js")).href
   );
   const { errorCatalogue } = await import(pathToFileURL(join(core, "base", "index.js")).href);
   writeFileSync(join(root, "docs", "use", "commands.md"), commandsPage(allCommands, FAMILIES));

@@ -1,43 +1,45 @@
-// Layering: who may import whom. Fails with each import that goes up, reaches into another folder past its index.ts, or
-// leaves core, and with files that import each other in a circle, be it only for types: none of them can be read alone.
-// The compiler keeps Node's types out of core.
+// Checks the layering that ARCHITECTURE.md describes. It reports imports of a higher layer, imports that bypass a
+// module's index.ts or leave core, and import cycles, including those of types only. The compiler keeps Node's types out
+// of core.
 import { readdirSync, readFileSync } from "node:fs";
 import { dirname, join, relative, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
-import { circlesAmong } from "./circles.mjs";
+import { cyclesIn } from "./cycles.mjs";
 
 const root = join(dirname(fileURLToPath(import.meta.url)), "..");
 const server = join(root, "packages/server/src");
 
-/** For each folder of core: what it may import besides itself. A folder in a folder that is named here has a door, too. */
-const below = {
+/** Folders of core that only group modules. */
+const GROUPS = new Set(["storage", "execution", "replication", "service"]);
+
+/** For each module of core, the modules that it may import in addition to `base`. */
+const mayImport = {
   base: [],
-  env: ["base"],
-  gate: ["base"],
-  raft: ["base", "env"],
-  log: ["base", "env", "raft"],
-  store: ["base", "env"],
-  tree: ["base"],
-  command: ["base", "env", "store", "tree"],
-  access: ["base", "command"],
-  script: ["base", "command", "access", "resp"],
-  machine: ["base", "env", "gate", "raft", "log", "store", "tree", "command", "script"],
-  cluster: ["base", "env", "gate", "raft", "log", "store", "command", "machine"],
-  replica: ["base", "env", "gate", "raft", "log", "store", "command", "machine", "cluster"],
-  messages: ["base", "command", "machine", "cluster"],
-  upgrade: ["base", "env", "command", "machine", "cluster", "replica"],
-  leadership: ["base", "env", "raft", "log", "cluster", "messages", "replica", "upgrade"],
-  routing: ["base", "env", "command", "machine", "cluster", "messages", "replica", "leadership"],
+  env: [],
+  admission: [],
+  raft: ["env"],
+  wal: ["env", "raft"],
+  store: ["env"],
+  btree: [],
+  commands: ["env", "store", "btree"],
+  acl: ["commands"],
+  scripting: ["commands", "acl", "resp"],
+  "state-machine": ["env", "admission", "raft", "wal", "store", "btree", "commands", "scripting"],
+  cluster: ["env", "admission", "raft", "wal", "store", "commands", "state-machine"],
+  replica: ["env", "admission", "raft", "wal", "store", "commands", "state-machine", "cluster"],
+  messages: ["commands", "state-machine", "cluster"],
+  upgrade: ["env", "commands", "state-machine", "cluster", "replica"],
+  leadership: ["env", "raft", "wal", "cluster", "messages", "replica", "upgrade"],
+  routing: ["env", "commands", "state-machine", "cluster", "messages", "replica", "leadership"],
   node: [
-    "base",
     "env",
-    "gate",
+    "admission",
     "raft",
-    "log",
+    "wal",
     "store",
-    "command",
-    "script",
-    "machine",
+    "commands",
+    "scripting",
+    "state-machine",
     "cluster",
     "messages",
     "replica",
@@ -45,75 +47,71 @@ const below = {
     "leadership",
     "routing",
   ],
-  peer: ["base", "env", "cluster", "node"],
-  resp: ["base", "command"],
-  statistics: ["base", "command"],
-  pubsub: ["base", "command", "node", "resp"],
-  keyspace: ["base", "command", "machine", "node"],
-  dispatch: ["base", "command", "access", "gate", "node", "keyspace"],
-  "admin/settings": ["base", "command", "pubsub", "statistics"],
-  admin: ["base", "command", "access", "cluster", "node", "pubsub", "statistics", "admin/settings"],
-  "client/requests": ["base", "command", "access", "machine", "node", "dispatch", "resp", "statistics", "pubsub"],
-  "client/state": [
-    "base",
-    "command",
-    "access",
+  transport: ["env", "cluster", "node"],
+  resp: ["commands"],
+  statistics: ["commands"],
+  pubsub: ["commands", "node", "resp"],
+  keyspace: ["commands", "state-machine", "node"],
+  dispatch: ["commands", "acl", "admission", "node", "keyspace"],
+  "admin/settings": ["commands", "pubsub", "statistics"],
+  admin: ["commands", "acl", "cluster", "node", "pubsub", "statistics", "admin/settings"],
+  "connection/requests": ["commands", "acl", "state-machine", "node", "dispatch", "resp", "statistics", "pubsub"],
+  "connection/state": [
+    "commands",
+    "acl",
     "node",
     "dispatch",
     "resp",
     "statistics",
     "pubsub",
     "admin",
-    "client/requests",
+    "connection/requests",
   ],
-  "client/refusals": ["base", "command", "access", "pubsub", "client/requests", "client/state"],
-  "client/handlers": [
-    "base",
-    "command",
-    "access",
+  "connection/refusals": ["commands", "acl", "pubsub", "connection/requests", "connection/state"],
+  "connection/handlers": [
+    "commands",
+    "acl",
     "node",
     "statistics",
     "pubsub",
     "keyspace",
     "admin",
-    "client/requests",
-    "client/state",
-    "client/refusals",
+    "connection/requests",
+    "connection/state",
+    "connection/refusals",
   ],
-  "client/transactions": [
-    "base",
-    "command",
-    "access",
-    "gate",
+  "connection/transactions": [
+    "commands",
+    "acl",
+    "admission",
     "node",
     "dispatch",
     "resp",
     "statistics",
-    "client/requests",
-    "client/state",
-    "client/refusals",
-    "client/handlers",
+    "connection/requests",
+    "connection/state",
+    "connection/refusals",
+    "connection/handlers",
   ],
-  client: [
-    "base",
-    "command",
-    "machine",
-    "access",
-    "gate",
+  connection: [
+    "commands",
+    "state-machine",
+    "acl",
+    "admission",
     "node",
     "dispatch",
     "resp",
     "statistics",
     "pubsub",
     "admin",
-    "client/requests",
-    "client/state",
-    "client/refusals",
-    "client/handlers",
-    "client/transactions",
+    "connection/requests",
+    "connection/state",
+    "connection/refusals",
+    "connection/handlers",
+    "connection/transactions",
   ],
 };
-/** Outside core. */
+/** The same for the folders outside core. */
 const outer = {
   platform: ["core"],
   front: ["core", "platform"],
@@ -132,19 +130,26 @@ function* sources(folder) {
 const IMPORT = /^(?:import|export)\s[^;]*?from\s+"([^"]+)"|import\("([^"]+)"\)/gms;
 const importsOf = (file) => Array.from(readFileSync(file, "utf8").matchAll(IMPORT), (match) => match[1] ?? match[2]);
 const isTest = (file) => file.endsWith(".test.ts") || file.includes("/testing/");
-/** Of a path below core, as its parts: the innermost folder that has a door. */
-const folderOf = ([outer, inner]) => (`${outer}/${inner}` in below ? `${outer}/${inner}` : outer);
 
-/** Why a file of core may not import the target; undefined: it may. */
+/** Splits a path below core into the name of its innermost module and the path within that module. */
+function moduleOf(parts) {
+  const inGroup = GROUPS.has(parts[0]) ? parts.slice(1) : parts;
+  const depth = inGroup.slice(0, 2).join("/") in mayImport ? 2 : 1;
+  return { name: inGroup.slice(0, depth).join("/"), file: inGroup.slice(depth).join("/") };
+}
+
+/** Returns why a file of core may not import the target, or undefined if it may. */
 function problemInCore(file, target) {
   if (!target.startsWith("."))
-    return target.startsWith("@sherd/client/protocol") ? undefined : "core imports no package";
+    return target.startsWith("@sherd/client/protocol") ? undefined : "core may not import packages";
   const [side, ...to] = relative(server, resolve(dirname(file), target)).split("/");
-  if (side !== "core") return "core knows nothing outside of it";
-  const [from, into] = [folderOf(relative(join(server, "core"), file).split("/")), folderOf(to)];
-  if (from === into) return undefined;
-  if (!(below[from] ?? []).includes(into)) return `${from} stands below ${into}`;
-  return to.join("/") === `${into}/index.ts` ? undefined : "other folders are imported through their index.ts";
+  if (side !== "core") return "core may not import from outside core";
+  const from = moduleOf(relative(join(server, "core"), file).split("/"));
+  const into = moduleOf(to);
+  if (from.name === into.name) return undefined;
+  if (into.name !== "base" && !mayImport[from.name]?.includes(into.name))
+    return `${from.name} may not import ${into.name}`;
+  return into.file === "index.ts" ? undefined : "another module must be imported through its index.ts";
 }
 
 /** The same for a file outside core. */
@@ -152,7 +157,7 @@ function problemOutside(file, target) {
   const from = relative(server, file).split("/");
   if (!target.startsWith(".") || from.length === 1) return undefined;
   const [into] = relative(server, resolve(dirname(file), target)).split("/");
-  return into === from[0] || outer[from[0]]?.includes(into) ? undefined : `${from[0]} stands below ${into}`;
+  return into === from[0] || outer[from[0]]?.includes(into) ? undefined : `${from[0]} may not import ${into}`;
 }
 
 const problems = [];
@@ -171,9 +176,9 @@ for (const file of sources(server)) {
     own.map((target) => resolve(dirname(file), target)),
   );
 }
-for (const circle of circlesAmong(graph)) {
-  const names = circle.map((file) => relative(server, file));
-  problems.push(`in a circle: ${names.join(", ")}`);
+for (const cycle of cyclesIn(graph)) {
+  const names = cycle.map((file) => relative(server, file));
+  problems.push(`import cycle: ${names.join(", ")}`);
 }
 
 if (problems.length > 0) {
@@ -181,4 +186,4 @@ if (problems.length > 0) {
   console.error(`\n${problems.length} problems with the layering (ARCHITECTURE.md).`);
   process.exit(1);
 }
-console.log("layering: sound");
+console.log("layering: ok");

@@ -1,6 +1,6 @@
 // Runs once before all tests. The comparisons with Redis and Valkey are skipped where those are not installed;
 // with SHERD_REQUIRE_REDIS=1, which CI sets, the run fails instead.
-import { redisVersion, valkeyVersion } from "../packages/server/src/core/command/testing/redis.ts";
+import { redisVersion, valkeyVersion } from "../packages/server/src/core/execution/commands/testing/redis.ts";
 import { installed } from "../packages/server/src/front/testing/installed.ts";
 
 export function setup(): void {

@@ -1,7 +1,7 @@
 import { spawn } from "node:child_process";
 import { beforeAll, describe, expect, onTestFinished, test } from "vitest";
 import { TestCluster } from "../harness/cluster.ts";
-import { run } from "../harness/foreign.ts";
+import { run } from "../harness/external-programs.ts";
 
 const cli = await run("redis-cli", ["--version"]);
 if (cli.code !== 0) console.warn("SKIPPED: redis-cli and redis-benchmark are not installed (apt package redis-tools)");

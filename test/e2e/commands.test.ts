@@ -7,13 +7,13 @@ import {
   counters,
   KEYS,
   strings,
-} from "../../packages/server/src/core/command/testing/random-commands.ts";
+} from "../../packages/server/src/core/execution/commands/testing/random-commands.ts";
 import {
   Asker,
   inRedisWords,
   RedisOracle,
   redisVersion,
-} from "../../packages/server/src/core/command/testing/redis.ts";
+} from "../../packages/server/src/core/execution/commands/testing/redis.ts";
 import { TestCluster } from "../harness/cluster.ts";
 
 const version = redisVersion();

@@ -2,7 +2,7 @@ import { once } from "node:events";
 import { connect, type Socket } from "node:net";
 import { encodeCommand } from "@sherd/client/protocol";
 import { beforeAll, expect, onTestFinished, test } from "vitest";
-import { valkeyVersion } from "../../packages/server/src/core/command/testing/redis.ts";
+import { valkeyVersion } from "../../packages/server/src/core/execution/commands/testing/redis.ts";
 import { TestCluster } from "../harness/cluster.ts";
 import { startRedis } from "../harness/redis.ts";
 

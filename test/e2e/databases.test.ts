@@ -5,7 +5,7 @@ import {
   inRedisWords,
   RedisOracle,
   redisVersion,
-} from "../../packages/server/src/core/command/testing/redis.ts";
+} from "../../packages/server/src/core/execution/commands/testing/redis.ts";
 import { TestCluster } from "../harness/cluster.ts";
 
 /**

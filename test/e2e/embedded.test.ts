@@ -5,7 +5,7 @@ import { fileURLToPath } from "node:url";
 import { freePorts } from "@sherd/testkit";
 import { expect, test } from "vitest";
 import { newDirectory } from "../harness/directory.ts";
-import { run } from "../harness/foreign.ts";
+import { run } from "../harness/external-programs.ts";
 
 const here = (path: string): string => fileURLToPath(new URL(path, import.meta.url));
 

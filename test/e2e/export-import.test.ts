@@ -9,7 +9,7 @@ import { sherd } from "@sherd/testkit";
 import { afterAll, beforeAll, beforeEach, expect, onTestFinished, test } from "vitest";
 import { readStore, Store } from "../../packages/server/src/cli/data/index.ts";
 import { KEY_BYTES_MAX, VALUE_BYTES_MAX } from "../../packages/server/src/core/base/index.ts";
-import { redisVersion, valkeyVersion } from "../../packages/server/src/core/command/testing/redis.ts";
+import { redisVersion, valkeyVersion } from "../../packages/server/src/core/execution/commands/testing/redis.ts";
 import { TestCluster } from "../harness/cluster.ts";
 import { startRedis } from "../harness/redis.ts";
 import { eventually } from "../harness/wait.ts";

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { type RespConnection, RespError, type RespValue } from "@sherd/client";
 import { sherd } from "@sherd/testkit";
 import { describe, expect, onTestFinished, test } from "vitest";
-import { redisVersion, valkeyVersion } from "../../packages/server/src/core/command/testing/redis.ts";
+import { redisVersion, valkeyVersion } from "../../packages/server/src/core/execution/commands/testing/redis.ts";
 import { TestCluster } from "../harness/cluster.ts";
 import { startRedis } from "../harness/redis.ts";
 

@@ -5,7 +5,7 @@ import { SherdProcess, sherd } from "@sherd/testkit";
 import { expect, onTestFinished, test } from "vitest";
 import { TestCluster } from "../harness/cluster.ts";
 import { newDirectory } from "../harness/directory.ts";
-import { run } from "../harness/foreign.ts";
+import { run } from "../harness/external-programs.ts";
 import { eventually } from "../harness/wait.ts";
 
 const PROGRAM = fileURLToPath(new URL("programs/free-ports.mjs", import.meta.url));

@@ -1,7 +1,7 @@
 import fc from "fast-check";
 import { beforeAll, expect, onTestFinished, test } from "vitest";
 import { keySlot } from "../../packages/client/src/protocol/index.ts";
-import { Asker, RedisOracle, redisVersion } from "../../packages/server/src/core/command/testing/redis.ts";
+import { Asker, RedisOracle, redisVersion } from "../../packages/server/src/core/execution/commands/testing/redis.ts";
 import { TestCluster } from "../harness/cluster.ts";
 
 const version = redisVersion();

@@ -11,9 +11,14 @@ import {
   nodeId,
   TICK_MS,
 } from "../../packages/server/src/core/base/index.ts";
-import { DirectoryLevels, emptyMap, NEW_MARKS, type NodeInfo } from "../../packages/server/src/core/cluster/index.ts";
 import type { Env } from "../../packages/server/src/core/env/index.ts";
-import { openPeers, type Peers } from "../../packages/server/src/core/peer/index.ts";
+import {
+  DirectoryLevels,
+  emptyMap,
+  NEW_MARKS,
+  type NodeInfo,
+} from "../../packages/server/src/core/replication/cluster/index.ts";
+import { openPeers, type Peers } from "../../packages/server/src/core/transport/index.ts";
 import { bindNetwork } from "../../packages/server/src/platform/net/index.ts";
 
 const PROGRAM = fileURLToPath(new URL("programs/peer-node.mjs", import.meta.url));

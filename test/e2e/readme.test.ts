@@ -4,7 +4,7 @@ import { mkdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { expect, onTestFinished, test } from "vitest";
-import { run } from "../harness/foreign.ts";
+import { run } from "../harness/external-programs.ts";
 import { eventually } from "../harness/wait.ts";
 
 const root = fileURLToPath(new URL("../..", import.meta.url));

@@ -18,7 +18,7 @@ import { RespError } from "@sherd/client";
 import { SherdProcess } from "@sherd/testkit";
 import { expect, onTestFinished, test } from "vitest";
 import { KEY_BYTES_MAX, VALUE_BYTES_MAX } from "../../packages/server/src/core/base/index.ts";
-import { SEGMENT_HEADER_BYTES } from "../../packages/server/src/core/log/format.ts";
+import { SEGMENT_HEADER_BYTES } from "../../packages/server/src/core/storage/wal/format.ts";
 import { TestCluster } from "../harness/cluster.ts";
 import { keysOfShards, Load } from "../harness/load.ts";
 import { eventually } from "../harness/wait.ts";

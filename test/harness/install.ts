@@ -5,7 +5,7 @@ import { fileURLToPath } from "node:url";
 import { freePorts } from "@sherd/testkit";
 import { expect } from "vitest";
 import { newDirectory } from "./directory.ts";
-import { NO_REGISTRY, run } from "./foreign.ts";
+import { NO_REGISTRY, run } from "./external-programs.ts";
 
 const PROGRAM = fileURLToPath(new URL("../e2e/programs/installed.mjs", import.meta.url));
 const README = fileURLToPath(new URL("../../README.md", import.meta.url));

@@ -1,7 +1,7 @@
 import { SHERD_CLI } from "@sherd/testkit";
 import type { ClusterStatus } from "../../packages/server/src/daemon/status-summary.ts";
 import type { TestCluster } from "./cluster.ts";
-import { run } from "./foreign.ts";
+import { run } from "./external-programs.ts";
 import { eventually } from "./wait.ts";
 
 /** The replication factor in the membership tests. */

@@ -1,7 +1,7 @@
 import { existsSync, mkdirSync, renameSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { run } from "./foreign.ts";
+import { run } from "./external-programs.ts";
 
 /** The commit of each release (docs/formats/README.md). Each of these releases supports a rolling upgrade. */
 const COMMITS = { "0.1.0": "8043f34", "0.2.0": "e6fd413f" } as const;

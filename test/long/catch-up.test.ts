@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { VALUE_BYTES_MAX } from "../../packages/server/src/core/base/index.ts";
-import { LOG_RETAINED_BYTES_MAX } from "../../packages/server/src/core/log/log.ts";
+import { LOG_RETAINED_BYTES_MAX } from "../../packages/server/src/core/storage/wal/log.ts";
 import { TestCluster } from "../harness/cluster.ts";
 import { keysOfShards, Load } from "../harness/load.ts";
 import { eventually } from "../harness/wait.ts";

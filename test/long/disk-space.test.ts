@@ -2,7 +2,7 @@ import { readdirSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { RespError } from "@sherd/client";
 import { expect, test } from "vitest";
-import { LOG_SEGMENT_BYTES } from "../../packages/server/src/core/log/log.ts";
+import { LOG_SEGMENT_BYTES } from "../../packages/server/src/core/storage/wal/log.ts";
 import { TestCluster } from "../harness/cluster.ts";
 import { runClusterCommand } from "../harness/members.ts";
 import { eventually } from "../harness/wait.ts";

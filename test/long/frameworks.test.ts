@@ -6,7 +6,7 @@ import { execPath } from "node:process";
 import { fileURLToPath } from "node:url";
 import { expect, onTestFinished, test } from "vitest";
 import { TestCluster } from "../harness/cluster.ts";
-import { NO_PYPI, NO_REGISTRY, pythonMissing, run } from "../harness/foreign.ts";
+import { NO_PYPI, NO_REGISTRY, pythonMissing, run } from "../harness/external-programs.ts";
 
 const here = (path: string): string => fileURLToPath(new URL(path, import.meta.url));
 const PAGE = here("../../docs/use/frameworks.md");

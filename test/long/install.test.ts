@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { expect, test } from "vitest";
 import { newDirectory } from "../harness/directory.ts";
-import { run } from "../harness/foreign.ts";
+import { run } from "../harness/external-programs.ts";
 import { installAndUse, TIMEOUT } from "../harness/install.ts";
 
 const root = fileURLToPath(new URL("../..", import.meta.url));

@@ -10,7 +10,15 @@ import { fileURLToPath } from "node:url";
 import { RespConnection } from "@sherd/client";
 import { expect, onTestFinished, test } from "vitest";
 import { TestCluster } from "../harness/cluster.ts";
-import { goMissing, NO_MODULES, NO_PYPI, NO_REGISTRY, pythonMissing, type Run, run } from "../harness/foreign.ts";
+import {
+  goMissing,
+  NO_MODULES,
+  NO_PYPI,
+  NO_REGISTRY,
+  pythonMissing,
+  type Run,
+  run,
+} from "../harness/external-programs.ts";
 
 const here = (name: string): string => fileURLToPath(new URL(`../compat/libraries/${name}`, import.meta.url));
 const TIMEOUT = { timeout: 480_000 };

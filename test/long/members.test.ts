@@ -5,8 +5,8 @@ import { expect, test } from "vitest";
 import { TestCluster } from "../harness/cluster.ts";
 import { ClusterPortClients } from "../harness/cluster-port-clients.ts";
 import { Load } from "../harness/load.ts";
-import { MetaLeaderKiller } from "../harness/map-leader-kills.ts";
 import { REPLICAS, runClusterCommand, SETTLE_MS, waitUntilHealthy } from "../harness/members.ts";
+import { MetaLeaderKiller } from "../harness/meta-leader-killer.ts";
 import { eventually } from "../harness/wait.ts";
 
 /** Twelve starts of nodes and some thirty moves of replicas, one after the other. */

@@ -5,7 +5,7 @@ import { fileURLToPath } from "node:url";
 import { expect, onTestFinished, test } from "vitest";
 import { SherdClient } from "../../packages/server/src/front/grpc/testing/sherd-client.ts";
 import { TestCluster } from "../harness/cluster.ts";
-import { goMissing, NO_MODULES, NO_PYPI, pythonMissing, type Run, run } from "../harness/foreign.ts";
+import { goMissing, NO_MODULES, NO_PYPI, pythonMissing, type Run, run } from "../harness/external-programs.ts";
 import { eventually } from "../harness/wait.ts";
 
 /**

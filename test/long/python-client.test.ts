@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { expect, onTestFinished, test } from "vitest";
 import { TestCluster } from "../harness/cluster.ts";
-import { NO_PYPI, pythonMissing, type Run, run } from "../harness/foreign.ts";
+import { NO_PYPI, pythonMissing, type Run, run } from "../harness/external-programs.ts";
 import { eventually } from "../harness/wait.ts";
 
 const EXAMPLE = fileURLToPath(new URL("../../examples/python", import.meta.url));

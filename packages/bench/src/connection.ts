@@ -4,12 +4,12 @@
 // gives every command the same reply, which isolates the connection code. The "map" node runs the commands on a Map,
 // which adds the cost of the commands and their rows.
 import { encodeCommand } from "@sherd/client/protocol";
-import type { ServerFacts } from "sherd/core/admin";
 import { groupId, LEVEL_NEWEST, nodeId } from "sherd/core/base";
-import { type ClientSocket, Connections } from "sherd/core/client";
-import { type CommandContext, OK, type Reply } from "sherd/core/command";
+import { type CommandContext, OK, type Reply } from "sherd/core/execution/commands";
 import type { NodeApi, Request } from "sherd/core/node";
-import type { Row } from "sherd/core/store";
+import type { ServerFacts } from "sherd/core/service/admin";
+import { type ClientSocket, Connections } from "sherd/core/service/connection";
+import type { Row } from "sherd/core/storage/store";
 
 const KEYS = 10_000;
 const VALUE_BYTES = 80;

@@ -20,8 +20,8 @@ import { crc32 } from "node:zlib";
 import { summarizeLatencies } from "@sherd/testkit";
 import { groupId, type Index, index, latin1, replicaId, term } from "sherd/core/base";
 import type { Env } from "sherd/core/env";
-import { type Log, type LogOptions, openLog } from "sherd/core/log";
 import { type Entry, EntryKind } from "sherd/core/raft";
+import { type Log, type LogOptions, openLog } from "sherd/core/storage/wal";
 import { openPlatformDisk } from "sherd/platform/disk";
 
 const { values } = parseArgs({

@@ -12,9 +12,15 @@ import { connect, createServer, type Server, type Socket } from "node:net";
 import { fileURLToPath } from "node:url";
 import { crc32 } from "node:zlib";
 import { bootCounter, clusterId, directoryId, type NodeId, nodeId, TICK_MS } from "sherd/core/base";
-import { DirectoryLevels, emptyMap, NEW_MARKS, type NodeAddresses, type NodeInfo } from "sherd/core/cluster";
 import type { Env } from "sherd/core/env";
-import { openPeers, type Peers } from "sherd/core/peer";
+import {
+  DirectoryLevels,
+  emptyMap,
+  NEW_MARKS,
+  type NodeAddresses,
+  type NodeInfo,
+} from "sherd/core/replication/cluster";
+import { openPeers, type Peers } from "sherd/core/transport";
 import { bindNetwork } from "sherd/platform/net";
 
 const WARM_UP_MS = 700;

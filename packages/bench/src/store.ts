@@ -30,7 +30,7 @@ import {
   RowKind,
   type SnapshotReader,
   type Store,
-} from "sherd/core/store";
+} from "sherd/core/storage/store";
 import { openLevelEngine } from "sherd/platform/leveldb";
 
 const { values: options } = parseArgs({

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { CLOCK_OFFSET_MS_MAX } from "../../server/src/core/leadership/clock-watch.ts";
+import { CLOCK_OFFSET_MS_MAX } from "../../server/src/core/replication/leadership/clock-skew.ts";
 import type { SimHost } from "./node/index.ts";
 import { Story } from "./testing/story.ts";
 

@@ -1,8 +1,8 @@
 import { readFileSync } from "node:fs";
 import { latin1 } from "sherd/core/base";
-import { type ClusterMap, emptyMap, type LevelMarks, NEW_MARKS, type NodeInfo } from "sherd/core/cluster";
-import { KEY_WAIT } from "sherd/core/machine";
-import { ScriptEngine } from "sherd/core/script";
+import { ScriptEngine } from "sherd/core/execution/scripting";
+import { KEY_WAIT } from "sherd/core/execution/state-machine";
+import { type ClusterMap, emptyMap, type LevelMarks, NEW_MARKS, type NodeInfo } from "sherd/core/replication/cluster";
 import { Agreement } from "./checkers/index.ts";
 import type { EngineKind } from "./engine/index.ts";
 import { type NetworkOptions, SimNetwork } from "./network/index.ts";

@@ -1,6 +1,6 @@
 import { FLUSH_AGE_MS, META_GROUP, SherdError } from "sherd/core/base";
-import { FIRST_MARKS } from "sherd/core/cluster";
-import type { Replica } from "sherd/core/replica";
+import { FIRST_MARKS } from "sherd/core/replication/cluster";
+import type { Replica } from "sherd/core/replication/replica";
 import { expect, test } from "vitest";
 import { checkKey } from "./checkers/index.ts";
 import type { Sabotage, SimHost } from "./node/index.ts";

@@ -1,5 +1,5 @@
 import { type Slot, slot } from "sherd/core/base";
-import { FLUSH } from "sherd/core/machine";
+import { FLUSH } from "sherd/core/execution/state-machine";
 import { expect, test } from "vitest";
 import type { SimHost } from "./node/index.ts";
 import { Story } from "./testing/story.ts";

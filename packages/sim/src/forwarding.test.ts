@@ -1,5 +1,5 @@
 import { latin1Bytes, type NodeId, observeMarks, slot } from "sherd/core/base";
-import { type CommandSpec, commandByName, type Reply } from "sherd/core/command";
+import { type CommandSpec, commandByName, type Reply } from "sherd/core/execution/commands";
 import { expect, test } from "vitest";
 import { replaceMethods, type SimHost } from "./node/index.ts";
 import { Story } from "./testing/story.ts";

@@ -1,6 +1,6 @@
 import { latin1, type Slot, slot } from "sherd/core/base";
-import type { CommandSpec, Reply } from "sherd/core/command";
-import { decodeKeyPageReply, encodeKeyPageRequest, FLUSH, KEY_PAGE } from "sherd/core/machine";
+import type { CommandSpec, Reply } from "sherd/core/execution/commands";
+import { decodeKeyPageReply, encodeKeyPageRequest, FLUSH, KEY_PAGE } from "sherd/core/execution/state-machine";
 import { expect, test } from "vitest";
 import { checkKey, describe as describeOperation, Histories, type Operation } from "./checkers/index.ts";
 import type { SimHost } from "./node/index.ts";

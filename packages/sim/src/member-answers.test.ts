@@ -1,4 +1,6 @@
 import { META_GROUP, type NodeId } from "sherd/core/base";
+import type { Reply } from "sherd/core/execution/commands";
+import type { ChangeMembers } from "sherd/core/node";
 import {
   addToken,
   admitNode,
@@ -9,9 +11,7 @@ import {
   replaceAfter,
   replaceNode,
   undrainNode,
-} from "sherd/core/cluster";
-import type { Reply } from "sherd/core/command";
-import type { ChangeMembers } from "sherd/core/node";
+} from "sherd/core/replication/cluster";
 import { expect, test } from "vitest";
 import type { SimHost } from "./node/index.ts";
 import { Story } from "./testing/story.ts";

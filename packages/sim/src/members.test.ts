@@ -1,12 +1,19 @@
 import { META_GROUP, type ReplicaId } from "sherd/core/base";
-import { admitNode, type ClusterMap, drainNode, emptyMap, placementsOf, replaceNode } from "sherd/core/cluster";
 import type { ChangeMembers } from "sherd/core/node";
 import { encodeConfChange } from "sherd/core/raft";
+import {
+  admitNode,
+  type ClusterMap,
+  drainNode,
+  emptyMap,
+  placementsOf,
+  replaceNode,
+} from "sherd/core/replication/cluster";
 import { expect, test } from "vitest";
 import { replaceMethods, type Sabotage, type SimHost } from "./node/index.ts";
 import { Story } from "./testing/story.ts";
 
-/** Of `core/messages`. */
+/** Of `core/replication/messages`. */
 const RAFT_MESSAGE = 1;
 const CERTIFIED = { certified: true, tokenHash: undefined, nowMs: 0 };
 

@@ -1,4 +1,5 @@
 import { META_GROUP } from "sherd/core/base";
+import type { ChangeMembers } from "sherd/core/node";
 import {
   admitNode,
   drainNode,
@@ -7,8 +8,7 @@ import {
   membershipOf,
   placementsOf,
   replaceNode,
-} from "sherd/core/cluster";
-import type { ChangeMembers } from "sherd/core/node";
+} from "sherd/core/replication/cluster";
 import type { SimHost } from "./node/index.ts";
 import { Operator, RETRY_MS } from "./operator.ts";
 import { RivalOperators } from "./rival-operators.ts";

@@ -11,7 +11,7 @@ import {
   SLOT_COUNT,
   type Slot,
 } from "sherd/core/base";
-import type { ClusterMap, NodeInfo, ShardInfo } from "sherd/core/cluster";
+import type { ClusterMap, NodeInfo, ShardInfo } from "sherd/core/replication/cluster";
 
 const hexId = (number: number): string => number.toString(16).padStart(40, "0");
 

@@ -1,5 +1,5 @@
-import { ROW_WORK_BYTES } from "sherd/core/gate";
-import { CLIENT_SESSION_LIMITS, type ClientSessionLimits } from "sherd/core/machine";
+import { ROW_WORK_BYTES } from "sherd/core/execution/admission";
+import { CLIENT_SESSION_LIMITS, type ClientSessionLimits } from "sherd/core/execution/state-machine";
 import type { EngineKind } from "./engine/index.ts";
 import type { FaultPlan } from "./faults/index.ts";
 import type { NetworkOptions } from "./network/index.ts";

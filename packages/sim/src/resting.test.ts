@@ -3,7 +3,7 @@ import type { Sabotage, SimHost } from "./node/index.ts";
 import { replaceMethods } from "./node/index.ts";
 import { Story } from "./testing/story.ts";
 
-/** Of `core/messages`. */
+/** Of `core/replication/messages`. */
 const RAFT_MESSAGE = 1;
 /** By then a group in which nothing happens rests. */
 const REST_MS = 8_000;

@@ -1,5 +1,5 @@
 import type { NodeId } from "sherd/core/base";
-import { addToken, drainNode, type MembershipDraft, undrainNode } from "sherd/core/cluster";
+import { addToken, drainNode, type MembershipDraft, undrainNode } from "sherd/core/replication/cluster";
 import type { SimHost } from "./node/index.ts";
 import { Operator } from "./operator.ts";
 import { type Random, Violation, type World } from "./world/index.ts";

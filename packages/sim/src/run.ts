@@ -1,6 +1,6 @@
 import { crc32, type GroupId, LEVEL_1, LEVEL_NEWEST, observeMarks, slot } from "sherd/core/base";
-import { type ClusterMap, NEW_MARKS } from "sherd/core/cluster";
-import type { Keyspace, SnapshotReader } from "sherd/core/store";
+import { type ClusterMap, NEW_MARKS } from "sherd/core/replication/cluster";
+import type { Keyspace, SnapshotReader } from "sherd/core/storage/store";
 import {
   checkAborts,
   checkCalm,

@@ -1,6 +1,6 @@
 import { keySlot } from "@sherd/client/protocol";
 import { groupId, latin1Bytes, slot } from "sherd/core/base";
-import { type CommandSpec, commandByName } from "sherd/core/command";
+import { type CommandSpec, commandByName } from "sherd/core/execution/commands";
 import { expect, test } from "vitest";
 import { Cluster } from "./cluster.ts";
 import type { Sabotage, SimHost } from "./node/index.ts";

@@ -1,5 +1,5 @@
 import { LEVEL_1, LEVEL_2, LEVEL_NEWEST, type Level } from "sherd/core/base";
-import { FIRST_MARKS, type LevelMarks, NEW_MARKS } from "sherd/core/cluster";
+import { FIRST_MARKS, type LevelMarks, NEW_MARKS } from "sherd/core/replication/cluster";
 import type { SimHost } from "./node/index.ts";
 import type { Random, World } from "./world/index.ts";
 

@@ -1,6 +1,6 @@
 import { META_GROUP } from "sherd/core/base";
-import type { UserInfo } from "sherd/core/cluster";
-import type { Reply } from "sherd/core/command";
+import type { Reply } from "sherd/core/execution/commands";
+import type { UserInfo } from "sherd/core/replication/cluster";
 import { expect, test } from "vitest";
 import type { SimHost } from "./node/index.ts";
 import { Story } from "./testing/story.ts";

@@ -2,8 +2,8 @@ import { encodeCommand } from "@sherd/client/protocol";
 import fc from "fast-check";
 import { concatBytes, latin1Bytes } from "sherd/core/base";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { Asker, RedisOracle, redisVersion } from "../../server/src/core/command/testing/redis.ts";
-import { shown } from "../../server/src/core/command/testing/rows.ts";
+import { Asker, RedisOracle, redisVersion } from "../../server/src/core/execution/commands/testing/redis.ts";
+import { shown } from "../../server/src/core/execution/commands/testing/rows.ts";
 import { Story } from "./testing/story.ts";
 import { ClientConnection } from "./workload/connection.ts";
 

@@ -1,8 +1,8 @@
 // A process with nothing but the peer transport, for peer-kill.test.ts. Arguments: { id, port, boot, peer } as JSON,
 // where `peer` is the other node's NodeInfo. Reports { port } when it listens and { up } when the link is up.
 import { crc32 } from "node:zlib";
-import { DirectoryLevels, emptyMap, NEW_MARKS } from "../../../packages/server/dist/core/cluster/index.js";
-import { openPeers } from "../../../packages/server/dist/core/peer/index.js";
+import { DirectoryLevels, emptyMap, NEW_MARKS } from "../../../packages/server/dist/core/replication/cluster/index.js";
+import { openPeers } from "../../../packages/server/dist/core/transport/index.js";
 import { bindNetwork } from "../../../packages/server/dist/platform/net/index.js";
 
 const { id, port, boot, peer } = JSON.parse(process.argv[2]);

@@ -1,12 +1,12 @@
 import { type Command, InvalidArgumentError } from "commander";
 import { REPLICAS_PER_GROUP_MAX, SLOT_COUNT } from "../core/base/index.ts";
+import { type AgentAddress, shardsStoppedBy } from "../daemon/agent/index.ts";
 import { type ClusterFile, DEFAULT_PORTS, nameSchema, PORT_NAMES, type PortName } from "../daemon/cluster-file.ts";
 import { REPLICAS_DEFAULT, SHARDS_DEFAULT } from "../daemon/local-cluster.ts";
-import { type AgentAddress, shardsStoppedBy } from "../daemon/machine/index.ts";
+import { ClusterCreation } from "./agent/create-cluster.ts";
+import { type AgentClient, agentClient, machinesOption } from "./agent/options.ts";
 import { EXIT, type ExitCode, runSubcommand } from "./exit.ts";
 import { stoppable } from "./interrupt.ts";
-import { ClusterCreation } from "./machine/create-cluster.ts";
-import { type AgentClient, agentClient, machinesOption } from "./machine/options.ts";
 import { integerIn, parsePort } from "./options.ts";
 import { table } from "./text-table.ts";
 import { addTlsOptions, type TlsOptions } from "./tls-options.ts";

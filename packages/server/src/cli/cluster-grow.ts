@@ -1,12 +1,12 @@
 import type { Command } from "commander";
 import { SherdError } from "../core/base/index.ts";
 import { socketText } from "../daemon/ports.ts";
+import { grow, type RunningCluster } from "./agent/grow-cluster.ts";
+import { type FoundNode, labelOf } from "./agent/nodes.ts";
+import { type AgentOptions, addAgentOptions, agentClient } from "./agent/options.ts";
 import { parseName } from "./cluster-create.ts";
 import { addCredentialOptions, type CredentialOptions } from "./credentials.ts";
 import { EXIT, type ExitCode, runSubcommand } from "./exit.ts";
-import { grow, type RunningCluster } from "./machine/grow-cluster.ts";
-import { type FoundNode, labelOf } from "./machine/nodes.ts";
-import { type AgentOptions, addAgentOptions, agentClient } from "./machine/options.ts";
 import { sendClusterCommand } from "./members.ts";
 import { clusterStatus } from "./status.ts";
 

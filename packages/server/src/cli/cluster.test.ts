@@ -2,11 +2,11 @@ import { createServer as createHttpServer } from "node:http";
 import { type AddressInfo, createServer, type Server } from "node:net";
 import { expect, onTestFinished, test } from "vitest";
 import { LEVEL_1, LEVEL_NEWEST, type Level, type NodeId } from "../core/base/index.ts";
-import { type ClusterMap, FIRST_MARKS } from "../core/cluster/index.ts";
 import { Role } from "../core/raft/index.ts";
+import { type ClusterMap, FIRST_MARKS } from "../core/replication/cluster/index.ts";
 import { bootstrapPlan } from "../daemon/plan.ts";
 import { clusterMapToJson } from "../daemon/plan-json.ts";
-import { fileWith, statusOf } from "../daemon/testing/status-answers.ts";
+import { fileWith, statusOf } from "../daemon/testing/status-replies.ts";
 import { register } from "./cluster.ts";
 import { runCli } from "./testing/run-cli.ts";
 

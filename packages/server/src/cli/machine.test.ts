@@ -1,8 +1,8 @@
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { expect, onTestFinished, test } from "vitest";
+import type { HostReport, NodeState } from "../daemon/agent/index.ts";
 import { type ClusterFileNode, checkClusterFile } from "../daemon/cluster-file.ts";
-import type { HostReport, NodeState } from "../daemon/machine/index.ts";
 import { register } from "./machine.ts";
 import { runCli } from "./testing/run-cli.ts";
 

@@ -1,10 +1,10 @@
 import type { Command } from "commander";
 import { SherdError } from "../core/base/index.ts";
-import { AGENT_PORT_DEFAULT } from "../daemon/machine/index.ts";
+import { AGENT_PORT_DEFAULT } from "../daemon/agent/index.ts";
 import { settingNames } from "../daemon/settings/index.ts";
+import { registerAgentCommands } from "./agent/commands.ts";
+import type { RunAgentOptions } from "./agent/run-agent.ts";
 import { runSubcommand } from "./exit.ts";
-import { registerAgentCommands } from "./machine/commands.ts";
-import type { RunAgentOptions } from "./machine/run-agent.ts";
 import { integerIn } from "./options.ts";
 import { addSettingFlags, type SettingFlags, settingsOf } from "./settings.ts";
 
@@ -30,7 +30,7 @@ export function register(program: Command): void {
           "`sherd machine` needs --storage DIR to run the host agent, or a subcommand to send a request to one.";
         throw new SherdError("SHERD_CONFIG_INVALID", detail);
       }
-      const { runAgent } = await import("./machine/run-agent.ts");
+      const { runAgent } = await import("./agent/run-agent.ts");
       return runAgent({ ...options, storage }, settingsOf("machine", options));
     }),
   );

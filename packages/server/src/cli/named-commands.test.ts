@@ -2,7 +2,7 @@ import { readdirSync, readFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { Command } from "commander";
 import { expect, test } from "vitest";
-import { commandByName, findSubcommand } from "../core/command/index.ts";
+import { commandByName, findSubcommand } from "../core/execution/commands/index.ts";
 
 const root = fileURLToPath(new URL("../../../..", import.meta.url));
 

@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { LEVEL_NEWEST, type Level } from "../core/base/index.ts";
 import { bootstrapPlan } from "../daemon/plan.ts";
 import { summarize } from "../daemon/status-summary.ts";
-import { fileWith, statusOf } from "../daemon/testing/status-answers.ts";
+import { fileWith, statusOf } from "../daemon/testing/status-replies.ts";
 import { formatStatus } from "./status.ts";
 
 const OLDER = LEVEL_NEWEST - 1;

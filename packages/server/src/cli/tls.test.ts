@@ -1,7 +1,7 @@
 import { expect, onTestFinished, test } from "vitest";
 import { SherdError } from "../core/base/index.ts";
-import { Connections } from "../core/client/index.ts";
-import { FakeNode } from "../core/client/testing/fake-node.ts";
+import { Connections } from "../core/service/connection/index.ts";
+import { FakeNode } from "../core/service/connection/testing/fake-node.ts";
 import { processFacts, startGrpc, startHttp, startResp } from "../front/index.ts";
 import type { Front } from "../front/listen.ts";
 import { TlsIdentity, type TlsPort } from "../platform/tls/index.ts";

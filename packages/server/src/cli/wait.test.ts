@@ -2,11 +2,11 @@ import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { expect, onTestFinished, test } from "vitest";
 import type { NodeId } from "../core/base/index.ts";
-import type { ClusterMap } from "../core/cluster/index.ts";
 import type { NodeStatus } from "../core/node/index.ts";
+import type { ClusterMap } from "../core/replication/cluster/index.ts";
 import { bootstrapPlan } from "../daemon/plan.ts";
 import { clusterMapToJson } from "../daemon/plan-json.ts";
-import { fileWith, statusOf } from "../daemon/testing/status-answers.ts";
+import { fileWith, statusOf } from "../daemon/testing/status-replies.ts";
 import { runCli } from "./testing/run-cli.ts";
 import { register } from "./wait.ts";
 

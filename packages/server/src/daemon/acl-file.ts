@@ -1,9 +1,9 @@
-import { parseAclFile } from "../core/access/index.ts";
 import { SherdError, utf8Bytes } from "../core/base/index.ts";
-import { type UserInfo, usersProblem } from "../core/cluster/index.ts";
+import { parseAclFile } from "../core/execution/acl/index.ts";
+import { type UserInfo, usersProblem } from "../core/replication/cluster/index.ts";
+import { hiddenDifferenceOf } from "../platform/invisible-characters.ts";
 import { platformSecrets } from "../platform/secrets.ts";
 import { readTextFile } from "../platform/text-file.ts";
-import { hiddenDifferenceOf } from "../platform/unseen.ts";
 
 export interface AclFile {
   readonly users: readonly UserInfo[];

@@ -13,9 +13,9 @@ import {
   SherdError,
   SLOT_COUNT,
 } from "../core/base/index.ts";
-import type { NodeAddresses } from "../core/cluster/index.ts";
+import type { NodeAddresses } from "../core/replication/cluster/index.ts";
+import { hiddenDifferenceOf } from "../platform/invisible-characters.ts";
 import { readTextFile } from "../platform/text-file.ts";
-import { hiddenDifferenceOf } from "../platform/unseen.ts";
 import { YamlText } from "./yaml-text.ts";
 
 /** The default ports of a node in a cluster file. `sherd start` uses them for its first node. */

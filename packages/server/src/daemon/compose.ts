@@ -1,6 +1,5 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import { hasPasswords } from "../core/access/index.ts";
 import {
   DISK_CHECK_MS,
   DISK_RESERVE_BYTES,
@@ -9,15 +8,16 @@ import {
   TICK_MS,
   utf8Bytes,
 } from "../core/base/index.ts";
-import { type ClusterMap, type NodeInfo, SavedMap } from "../core/cluster/index.ts";
-import { commandByOpcode } from "../core/command/index.ts";
 import type { Disk, Engine, Env } from "../core/env/index.ts";
-import { type Log, type LogHandler, openLog } from "../core/log/index.ts";
+import { hasPasswords } from "../core/execution/acl/index.ts";
+import { commandByOpcode } from "../core/execution/commands/index.ts";
+import { ScriptEngine } from "../core/execution/scripting/index.ts";
 import { type Node, openNode, TickClock } from "../core/node/index.ts";
-import { openPeers, type Peers, type PeersHandler } from "../core/peer/index.ts";
 import { createRaftCore, RAFT_CORE_OPTIONS, type RaftCore } from "../core/raft/index.ts";
-import { ScriptEngine } from "../core/script/index.ts";
-import { openStore, type Store } from "../core/store/index.ts";
+import { type ClusterMap, type NodeInfo, SavedMap } from "../core/replication/cluster/index.ts";
+import { openStore, type Store } from "../core/storage/store/index.ts";
+import { type Log, type LogHandler, openLog } from "../core/storage/wal/index.ts";
+import { openPeers, type Peers, type PeersHandler } from "../core/transport/index.ts";
 import { openPlatformDisk } from "../platform/disk/index.ts";
 import { checkPlatform, IterationScheduler, platformEnv } from "../platform/env.ts";
 import { openLevelEngine } from "../platform/leveldb/index.ts";

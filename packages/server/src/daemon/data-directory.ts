@@ -1,7 +1,7 @@
 import { accessSync, constants, existsSync, readdirSync } from "node:fs";
 import { dirname, join, relative, resolve } from "node:path";
 import { type ClusterId, SherdError } from "../core/base/index.ts";
-import { DirectoryLevels, type NodeAddresses } from "../core/cluster/index.ts";
+import { DirectoryLevels, type NodeAddresses } from "../core/replication/cluster/index.ts";
 import { lockDirectory } from "../platform/disk/index.ts";
 import { explainPermissionError } from "../platform/owner.ts";
 import type { ClusterFile } from "./cluster-file.ts";

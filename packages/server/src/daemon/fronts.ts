@@ -1,5 +1,5 @@
-import { Connections } from "../core/client/index.ts";
 import type { NodeApi } from "../core/node/index.ts";
+import { Connections } from "../core/service/connection/index.ts";
 import {
   type CallOptions,
   type FinishedCall,

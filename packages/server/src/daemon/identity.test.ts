@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { nodeId, SherdError } from "../core/base/index.ts";
-import { FIRST_MARKS, NEW_MARKS } from "../core/cluster/index.ts";
+import { FIRST_MARKS, NEW_MARKS } from "../core/replication/cluster/index.ts";
 import { type ClusterFile, checkClusterFile } from "./cluster-file.ts";
 import type { FileSystem } from "./durable-file.ts";
 import { checkForeign, type Identity, openIdentity, writeIdentity } from "./identity.ts";

@@ -16,7 +16,7 @@ import {
   nodeId,
   SherdError,
 } from "../core/base/index.ts";
-import { type ClusterMap, emptyMap, type LevelMarks, NEW_MARKS } from "../core/cluster/index.ts";
+import { type ClusterMap, emptyMap, type LevelMarks, NEW_MARKS } from "../core/replication/cluster/index.ts";
 import { type ClusterFile, clusterIdOf, describeIssues, nodeIdOf, originalNodesOf } from "./cluster-file.ts";
 import { ensureDirectory, type FileSystem, TEMP_SUFFIX, writeFileDurably } from "./durable-file.ts";
 import { bootstrapPlan } from "./plan.ts";

@@ -1,8 +1,8 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { SherdError, TICK_MS } from "../core/base/index.ts";
-import { type JoinReply, mayBootstrap } from "../core/cluster/index.ts";
 import type { Env, Network } from "../core/env/index.ts";
-import { JoinClient } from "../core/peer/index.ts";
+import { type JoinReply, mayBootstrap } from "../core/replication/cluster/index.ts";
+import { JoinClient } from "../core/transport/index.ts";
 import { memberIdOf } from "./identity.ts";
 import type { JoinState, NodeConfig } from "./node-config.ts";
 

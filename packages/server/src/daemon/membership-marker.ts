@@ -1,8 +1,8 @@
 import { existsSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import type { ClusterId } from "../core/base/index.ts";
-import { type ClusterMap, originalIdOf } from "../core/cluster/index.ts";
 import type { Env } from "../core/env/index.ts";
+import { type ClusterMap, originalIdOf } from "../core/replication/cluster/index.ts";
 import { syncDirectory } from "./durable-file.ts";
 
 const PREFIX = "changed-";

@@ -1,8 +1,14 @@
 import type { Logger } from "pino";
-import type { DebugCommand } from "../core/admin/index.ts";
 import type { BootCounter, ClusterId, DirectoryId, NodeId } from "../core/base/index.ts";
-import type { ClusterMap, DirectoryLevels, JoinRequest, NodeAddresses, UserInfo } from "../core/cluster/index.ts";
 import type { NodeStatus } from "../core/node/index.ts";
+import type {
+  ClusterMap,
+  DirectoryLevels,
+  JoinRequest,
+  NodeAddresses,
+  UserInfo,
+} from "../core/replication/cluster/index.ts";
+import type { DebugCommand } from "../core/service/admin/index.ts";
 import type { CertificateFacts } from "../platform/tls/index.ts";
 import type { TlsSettings } from "./tls.ts";
 

@@ -1,4 +1,4 @@
-import type { NodeAddresses } from "../core/cluster/index.ts";
+import type { NodeAddresses } from "../core/replication/cluster/index.ts";
 import { cacheMibFor } from "./cache-size.ts";
 import type { NodeOptions } from "./node-process.ts";
 import type { SettingValues } from "./settings/index.ts";

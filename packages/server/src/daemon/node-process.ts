@@ -1,8 +1,8 @@
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { ROW_CACHE_BYTES_DEFAULT, SEEDS_MAX, SherdError } from "../core/base/index.ts";
-import type { NodeAddresses } from "../core/cluster/index.ts";
 import type { NodeStatus } from "../core/node/index.ts";
+import type { NodeAddresses } from "../core/replication/cluster/index.ts";
 import {
   addressesOf,
   type ClusterFile,

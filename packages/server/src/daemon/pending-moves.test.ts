@@ -1,10 +1,10 @@
 import { expect, test } from "vitest";
 import { META_GROUP, type NodeId } from "../core/base/index.ts";
-import { type ClusterMap, changeMembers, MembershipDraft } from "../core/cluster/index.ts";
+import { type ClusterMap, changeMembers, MembershipDraft } from "../core/replication/cluster/index.ts";
 import { hasPendingMoves } from "./pending-moves.ts";
 import { bootstrapPlan } from "./plan.ts";
 import { summarize } from "./status-summary.ts";
-import { fileWith, statusOf } from "./testing/status-answers.ts";
+import { fileWith, statusOf } from "./testing/status-replies.ts";
 
 function changed(map: ClusterMap, change: (draft: MembershipDraft) => void): ClusterMap {
   const draft = new MembershipDraft(map);

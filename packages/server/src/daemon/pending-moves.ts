@@ -1,5 +1,5 @@
 import { type GroupId, type NodeId, type ReplicaId, term } from "../core/base/index.ts";
-import { type ClusterMap, type GroupReport, nextSteps, placementsOf } from "../core/cluster/index.ts";
+import { type ClusterMap, type GroupReport, nextSteps, placementsOf } from "../core/replication/cluster/index.ts";
 
 /**
  * Returns whether the cluster still has to add, move or remove a replica, or to forget a removed node.

@@ -10,7 +10,7 @@ import {
   replicaId,
   SLOT_COUNT,
 } from "../core/base/index.ts";
-import type { ClusterMap, NodeInfo, ReplicaInfo, ShardInfo } from "../core/cluster/index.ts";
+import type { ClusterMap, NodeInfo, ReplicaInfo, ShardInfo } from "../core/replication/cluster/index.ts";
 
 const count = z.int().min(0);
 const hexId = z.string().refine(isHexId, "40 lower-case hex digits");

@@ -1,8 +1,8 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import { isHexId, type NodeId, SLOT_COUNT } from "../core/base/index.ts";
-import type { ClusterMap } from "../core/cluster/index.ts";
-import { metaReplicaCount } from "../core/cluster/index.ts";
+import type { ClusterMap } from "../core/replication/cluster/index.ts";
+import { metaReplicaCount } from "../core/replication/cluster/index.ts";
 import { type ClusterFile, checkClusterFile } from "./cluster-file.ts";
 import { bootstrapPlan, slotRanges } from "./plan.ts";
 

@@ -15,7 +15,7 @@ import {
   type ReplicaInfo,
   type ShardInfo,
   type SlotRange,
-} from "../core/cluster/index.ts";
+} from "../core/replication/cluster/index.ts";
 import { addressesOf, type ClusterFile, clusterIdOf, nodeIdOf, originalNodesOf } from "./cluster-file.ts";
 
 interface Load {

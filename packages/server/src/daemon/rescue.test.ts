@@ -2,7 +2,7 @@ import { existsSync, readdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { RespConnection } from "@sherd/client";
 import { afterEach, beforeEach, expect, test } from "vitest";
-import { errorReply } from "../core/command/index.ts";
+import { errorReply } from "../core/execution/commands/index.ts";
 import { startNode } from "./compose.ts";
 import type { NodeConfig } from "./node-config.ts";
 import { RescueWatch, requestRescue } from "./rescue.ts";

@@ -1,4 +1,4 @@
-import { hasPasswords } from "../core/access/index.ts";
+import { hasPasswords } from "../core/execution/acl/index.ts";
 import { checkExposure } from "./exposure.ts";
 import type { SettingValues } from "./settings/index.ts";
 import { NodeTls, tlsSettings } from "./tls.ts";

@@ -1,8 +1,14 @@
 import type { GroupId, Level, NodeId } from "../core/base/index.ts";
 import { LEVEL_1, META_GROUP } from "../core/base/index.ts";
-import type { ClusterMap, NodeAddresses, NodeLevels, ReplicaInfo, SlotRange } from "../core/cluster/index.ts";
 import type { GroupStatus, NodeStatus, Problem } from "../core/node/index.ts";
 import { Role } from "../core/raft/index.ts";
+import type {
+  ClusterMap,
+  NodeAddresses,
+  NodeLevels,
+  ReplicaInfo,
+  SlotRange,
+} from "../core/replication/cluster/index.ts";
 import { hasPendingMoves } from "./pending-moves.ts";
 
 /** The state of a cluster, as `sherd status` shows it. */

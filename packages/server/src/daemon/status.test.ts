@@ -2,14 +2,14 @@ import { createServer, type Server } from "node:http";
 import type { AddressInfo } from "node:net";
 import { afterEach, expect, test } from "vitest";
 import { type ClusterId, clusterId, index, type NodeId, term } from "../core/base/index.ts";
-import type { ClusterMap } from "../core/cluster/index.ts";
 import type { GroupStatus, NodeStatus, Problem } from "../core/node/index.ts";
 import { Role } from "../core/raft/index.ts";
+import type { ClusterMap } from "../core/replication/cluster/index.ts";
 import { bootstrapPlan } from "./plan.ts";
 import { clusterMapToJson } from "./plan-json.ts";
 import { askCluster } from "./status.ts";
 import { type NodeReport, summarize } from "./status-summary.ts";
-import { fileWith, statusOf } from "./testing/status-answers.ts";
+import { fileWith, statusOf } from "./testing/status-replies.ts";
 
 const all = (map: ClusterMap): Map<NodeId, NodeStatus> =>
   new Map([...map.nodes.keys()].map((node) => [node, statusOf(map, node)]));

@@ -1,7 +1,7 @@
 import type { SecureContextOptions } from "node:tls";
 import { z } from "zod";
 import { type NodeId, nodeId, SherdError } from "../core/base/index.ts";
-import { type ClusterMap, type Membership, membershipOf } from "../core/cluster/index.ts";
+import { type ClusterMap, type Membership, membershipOf } from "../core/replication/cluster/index.ts";
 import { sendHttpRequest } from "./http-request.ts";
 import { STATUS_BYTES_MAX, STATUS_TIMEOUT_MS } from "./limits.ts";
 import { clusterMapSchema } from "./plan-json.ts";

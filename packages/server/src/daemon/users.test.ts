@@ -2,10 +2,10 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
-import { hasPasswords } from "../core/access/index.ts";
 import { clusterId } from "../core/base/index.ts";
-import { emptyMap, type UserInfo } from "../core/cluster/index.ts";
 import type { Disk } from "../core/env/index.ts";
+import { hasPasswords } from "../core/execution/acl/index.ts";
+import { emptyMap, type UserInfo } from "../core/replication/cluster/index.ts";
 import { savedWays } from "../platform/testing/saved-ways.ts";
 import { ignoredUsers, SavedUsers, type UserSettings, usersOfSettings } from "./users.ts";
 

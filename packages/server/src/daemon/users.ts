@@ -1,7 +1,13 @@
-import { changeRules, DEFAULT_USER, DEFAULT_USER_RULES, hashPasswordModifier, readUser } from "../core/access/index.ts";
 import { latin1Bytes, SherdError, utf8, utf8Bytes } from "../core/base/index.ts";
-import { type ClusterMap, isUserList, type UserInfo, type UserList } from "../core/cluster/index.ts";
 import type { Disk } from "../core/env/index.ts";
+import {
+  changeRules,
+  DEFAULT_USER,
+  DEFAULT_USER_RULES,
+  hashPasswordModifier,
+  readUser,
+} from "../core/execution/acl/index.ts";
+import { type ClusterMap, isUserList, type UserInfo, type UserList } from "../core/replication/cluster/index.ts";
 import { platformSecrets } from "../platform/secrets.ts";
 import { readAclFile } from "./acl-file.ts";
 

@@ -1,5 +1,5 @@
 import { type Document, isNode, LineCounter, type ParsedNode, parseDocument, visit } from "yaml";
-import { firstInvisible } from "../platform/unseen.ts";
+import { firstInvisible } from "../platform/invisible-characters.ts";
 
 interface Fault {
   readonly offset: number;

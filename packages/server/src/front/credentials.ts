@@ -1,5 +1,5 @@
-import { type Access, denialOf, type User } from "../core/access/index.ts";
-import type { CommandSpec } from "../core/command/index.ts";
+import { type Access, denialOf, type User } from "../core/execution/acl/index.ts";
+import type { CommandSpec } from "../core/execution/commands/index.ts";
 import type { NodeApi } from "../core/node/index.ts";
 
 const BASIC = /^Basic +([A-Za-z0-9+/_-]+={0,2})$/i;

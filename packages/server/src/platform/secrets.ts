@@ -1,5 +1,5 @@
 import { createHash, randomBytes } from "node:crypto";
-import type { Secrets } from "../core/access/index.ts";
+import type { Secrets } from "../core/execution/acl/index.ts";
 
 /** OpenSSL's SHA-256 and secure random bytes. */
 export const platformSecrets: Secrets = {

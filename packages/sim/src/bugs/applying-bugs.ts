@@ -1,4 +1,4 @@
-import { type CommandSpec, errorReply, NOT_RESIDENT } from "sherd/core/command";
+import { type CommandSpec, errorReply, NOT_RESIDENT } from "sherd/core/execution/commands";
 import { PLACES, replaceMethods, type Sabotage } from "../node/index.ts";
 
 type Run = NonNullable<CommandSpec["run"]>;

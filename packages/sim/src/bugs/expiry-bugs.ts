@@ -1,4 +1,4 @@
-import type { CommandContext, CommandSpec } from "sherd/core/command";
+import type { CommandContext, CommandSpec } from "sherd/core/execution/commands";
 import { type CommandOf, replaceMethods, type Sabotage } from "../node/index.ts";
 
 /** Keys expire by the local clock of the host that applies the entry, which differs between replicas. */

@@ -1,6 +1,6 @@
 import { latin1 } from "sherd/core/base";
 import type { EngineBatch } from "sherd/core/env";
-import { KEY_PAGE } from "sherd/core/machine";
+import { KEY_PAGE } from "sherd/core/execution/state-machine";
 import { replaceMethods, type Sabotage } from "../node/index.ts";
 
 /** The row classes of the expiry indexes for keys and for hash fields (docs/formats/store.md). */

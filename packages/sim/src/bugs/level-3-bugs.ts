@@ -1,5 +1,5 @@
 import { LEVEL_2 } from "sherd/core/base";
-import type { CommandContext } from "sherd/core/command";
+import type { CommandContext } from "sherd/core/execution/commands";
 import { replaceMethods, type Sabotage } from "../node/index.ts";
 import type { Bug } from "./bug.ts";
 

@@ -1,5 +1,5 @@
 import { LEVEL_NEWEST, META_GROUP } from "sherd/core/base";
-import { encodeLevel } from "sherd/core/machine";
+import { encodeLevel } from "sherd/core/execution/state-machine";
 import type { Sabotage } from "../node/index.ts";
 
 /** The format level marker of a data directory is not persisted, so an older release can open the directory. */

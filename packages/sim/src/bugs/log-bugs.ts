@@ -1,7 +1,7 @@
 import { type Index, NO_REPLICA } from "sherd/core/base";
 import type { Disk, DiskFile } from "sherd/core/env";
-import type { Log } from "sherd/core/log";
-import type { Keyspace } from "sherd/core/store";
+import type { Keyspace } from "sherd/core/storage/store";
+import type { Log } from "sherd/core/storage/wal";
 import { replaceMethods, type Sabotage, type Sabotaged } from "../node/index.ts";
 
 const EARLY_MS = 0.05;

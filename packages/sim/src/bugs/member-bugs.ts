@@ -1,7 +1,7 @@
 import { type GroupId, META_GROUP, utf8, utf8Bytes } from "sherd/core/base";
-import { MAP_CONFLICT, type MembersChange } from "sherd/core/cluster";
-import { decodeMessage, encodeForwardReply, encodeMembers, MessageTag } from "sherd/core/messages";
 import { decodeConfChange, type Entry, EntryKind, encodeConfChange } from "sherd/core/raft";
+import { MAP_CONFLICT, type MembersChange } from "sherd/core/replication/cluster";
+import { decodeMessage, encodeForwardReply, encodeMembers, MessageTag } from "sherd/core/replication/messages";
 import { replaceMethods, type Sabotage } from "../node/index.ts";
 import type { Bug } from "./bug.ts";
 

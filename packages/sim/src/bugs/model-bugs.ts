@@ -1,9 +1,9 @@
 import { latin1, latin1Bytes } from "sherd/core/base";
-import { type CollectionPages, type CommandSpec, NIL_ARRAY, NOT_RESIDENT } from "sherd/core/command";
-import { decodeKeyOffer, KEY_WAIT } from "sherd/core/machine";
+import { type CollectionPages, type CommandSpec, NIL_ARRAY, NOT_RESIDENT } from "sherd/core/execution/commands";
+import { decodeKeyOffer, KEY_WAIT } from "sherd/core/execution/state-machine";
 import type { Request } from "sherd/core/node";
-import { RowKind } from "sherd/core/store";
-import { idOf } from "sherd/core/tree";
+import { idOf } from "sherd/core/storage/btree";
+import { RowKind } from "sherd/core/storage/store";
 import { replaceMethods, type Sabotage } from "../node/index.ts";
 import type { Bug } from "./bug.ts";
 

@@ -1,5 +1,5 @@
 import { ByteReader, ByteWriter } from "sherd/core/base";
-import { decodeMessage, encodeForward, MessageTag } from "sherd/core/messages";
+import { decodeMessage, encodeForward, MessageTag } from "sherd/core/replication/messages";
 import { replaceMethods, type Sabotage } from "../node/index.ts";
 import type { Bug } from "./bug.ts";
 

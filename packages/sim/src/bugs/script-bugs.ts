@@ -1,6 +1,6 @@
 import { databaseOf, inDatabase, latin1, latin1Bytes } from "sherd/core/base";
-import type { CommandContext, CommandSpec } from "sherd/core/command";
-import type { FoundKey } from "sherd/core/store";
+import type { CommandContext, CommandSpec } from "sherd/core/execution/commands";
+import type { FoundKey } from "sherd/core/storage/store";
 import { type CommandOf, replaceMethods, type Sabotage } from "../node/index.ts";
 import { scriptName } from "../workload/scripts.ts";
 

@@ -1,7 +1,7 @@
 import { latin1 } from "sherd/core/base";
 import type { Engine, EngineBatch } from "sherd/core/env";
-import { decodeMessage, MessageTag } from "sherd/core/messages";
-import type { Keyspace } from "sherd/core/store";
+import { decodeMessage, MessageTag } from "sherd/core/replication/messages";
+import type { Keyspace } from "sherd/core/storage/store";
 import { replaceMethods, type Sabotage, type Sabotaged } from "../node/index.ts";
 
 /** Some write batches lose rows, so the data and the applied index are no longer written atomically. */

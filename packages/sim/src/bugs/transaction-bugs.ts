@@ -1,6 +1,6 @@
 import { ByteReader, bytesEqual, concatBytes } from "sherd/core/base";
-import type { CommandContext, CommandSpec } from "sherd/core/command";
-import { SlicedTransaction } from "sherd/core/machine";
+import type { CommandContext, CommandSpec } from "sherd/core/execution/commands";
+import { SlicedTransaction } from "sherd/core/execution/state-machine";
 import { type CommandOf, replaceMethods, type Sabotage } from "../node/index.ts";
 
 type Run = NonNullable<CommandSpec["run"]>;

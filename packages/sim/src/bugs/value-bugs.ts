@@ -1,4 +1,4 @@
-import type { CollectionPages, CommandContext, CommandSpec, RowEdit } from "sherd/core/command";
+import type { CollectionPages, CommandContext, CommandSpec, RowEdit } from "sherd/core/execution/commands";
 import { type CommandOf, replaceMethods, type Sabotage } from "../node/index.ts";
 
 type Make = (values: CollectionPages, wallMs: () => number) => Partial<CollectionPages>;

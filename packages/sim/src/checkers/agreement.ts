@@ -9,11 +9,11 @@ import {
   type Slot,
   type Term,
 } from "sherd/core/base";
-import type { ClusterMap } from "sherd/core/cluster";
-import type { Log } from "sherd/core/log";
-import type { ShardLimits } from "sherd/core/machine";
+import type { ShardLimits } from "sherd/core/execution/state-machine";
 import type { Node } from "sherd/core/node";
 import { type ConfState, type Entry, type GroupStart, type Ready, Role } from "sherd/core/raft";
+import type { ClusterMap } from "sherd/core/replication/cluster";
+import type { Log } from "sherd/core/storage/wal";
 import { type NodeWatcher, PLACES, type Place, type RowChange } from "../node/index.ts";
 import { Violation, type World } from "../world/index.ts";
 import { ConfigurationHistory, NodeConfigurations } from "./configurations.ts";

@@ -1,5 +1,5 @@
 import { SESSION_STEP_MS_MAX } from "sherd/core/base";
-import { type ClientSessionLimits, FAR_AHEAD } from "sherd/core/machine";
+import { type ClientSessionLimits, FAR_AHEAD } from "sherd/core/execution/state-machine";
 
 interface ClientSession {
   readonly base: number;

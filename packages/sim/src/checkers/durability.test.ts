@@ -1,6 +1,6 @@
 import { type GroupId, groupId, type Index, type ReplicaId, type Term } from "sherd/core/base";
-import type { Log, RecoveredGroup } from "sherd/core/log";
 import type { Entry, HardState } from "sherd/core/raft";
+import type { Log, RecoveredGroup } from "sherd/core/storage/wal";
 import { expect, test } from "vitest";
 import { Durability } from "./durability.ts";
 

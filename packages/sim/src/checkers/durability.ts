@@ -1,6 +1,6 @@
 import type { GroupId, Index } from "sherd/core/base";
-import type { Log, RecoveredGroup } from "sherd/core/log";
 import type { Entry, HardState } from "sherd/core/raft";
+import type { Log, RecoveredGroup } from "sherd/core/storage/wal";
 import { replaceMethods } from "../node/index.ts";
 import { Violation } from "../world/index.ts";
 import { claimOf } from "./raft-messages.ts";

@@ -10,12 +10,12 @@
 
 export { checkAborts } from "./aborts.ts";
 export { Agreement, compareStates, type ReplicaState } from "./agreement.ts";
-export { checkCalm } from "./calm.ts";
 export { Histories, type Wanted } from "./histories.ts";
 export { type Command, describe, isRead, type Operation, type Outcome, type Watched } from "./history.ts";
 export { checkKey, type Verdict } from "./linearizability.ts";
 export { type Place, PossibleStates } from "./possible-states.ts";
 export { checkQueue, checkServingOrder, type Push, type Take } from "./queues.ts";
+export { checkCalm } from "./quiescence.ts";
 export { checkStaleReads, type StaleRead } from "./stale.ts";
 export { type Addition, checkStream, type SeenEntry, StreamHistory, type StreamRead } from "./streams.ts";
 export { checkSurveys, type Survey } from "./surveys.ts";

@@ -1,4 +1,4 @@
-import type { ClusterMap } from "sherd/core/cluster";
+import type { ClusterMap } from "sherd/core/replication/cluster";
 import { expect, test } from "vitest";
 import { makePlan } from "../plan.ts";
 import { SlotOwnership } from "./ownership.ts";

@@ -1,5 +1,5 @@
 import { SLOT_COUNT } from "sherd/core/base";
-import type { ClusterMap } from "sherd/core/cluster";
+import type { ClusterMap } from "sherd/core/replication/cluster";
 import { Violation } from "../world/index.ts";
 
 /**

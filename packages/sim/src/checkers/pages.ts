@@ -1,5 +1,5 @@
 import { ByteReader } from "sherd/core/base";
-import { idOf, pagesBelow, type UnlinkedPage, valuePages } from "sherd/core/tree";
+import { idOf, pagesBelow, type UnlinkedPage, valuePages } from "sherd/core/storage/btree";
 import { Violation } from "../world/index.ts";
 
 /** The name of an item of the garbage collection queue has 8 bytes. That of a page has 10. */

@@ -7,8 +7,8 @@ import {
   slot,
   type Term,
 } from "sherd/core/base";
-import { commandByName } from "sherd/core/command";
-import { type CommandOrigin, EntryEncoder, Opcode, SESSION_LIMITS } from "sherd/core/machine";
+import { commandByName } from "sherd/core/execution/commands";
+import { type CommandOrigin, EntryEncoder, Opcode, SESSION_LIMITS } from "sherd/core/execution/state-machine";
 import { BOOTSTRAP, type Entry, EntryKind } from "sherd/core/raft";
 import { beforeEach, expect, test } from "vitest";
 import { PLACES } from "../node/index.ts";

@@ -1,6 +1,6 @@
 import type { GroupId } from "sherd/core/base";
 import { DATABASES, databaseOf, isInAnySlots } from "sherd/core/base";
-import { commandByOpcode } from "sherd/core/command";
+import { commandByOpcode } from "sherd/core/execution/commands";
 import {
   CLIENT_SESSION_LIMITS,
   type ClientSessionLimits,
@@ -11,7 +11,7 @@ import {
   Opcode,
   SESSION_LIMITS,
   type SessionLimits,
-} from "sherd/core/machine";
+} from "sherd/core/execution/state-machine";
 import { BOOTSTRAP, type Entry, EntryKind } from "sherd/core/raft";
 import { PLACES, type Place } from "../node/index.ts";
 import { Violation } from "../world/index.ts";

@@ -1,5 +1,5 @@
 import type { Engine } from "sherd/core/env";
-import { MemoryEngine, type MemoryImage } from "sherd/core/store";
+import { MemoryEngine, type MemoryImage } from "sherd/core/storage/store";
 import type { SimDisk } from "../disk/index.ts";
 import type { Random } from "../world/index.ts";
 import type { EngineHost, Rows, Storage } from "./storage.ts";

@@ -1,5 +1,5 @@
 import type { GroupId, NodeId } from "sherd/core/base";
-import type { ClusterMap } from "sherd/core/cluster";
+import type { ClusterMap } from "sherd/core/replication/cluster";
 
 /** What the checkers need to know about the disk corruption in a run. */
 export interface Soundness {

@@ -1,5 +1,5 @@
 import { assert } from "sherd/core/base";
-import type { ClusterMap } from "sherd/core/cluster";
+import type { ClusterMap } from "sherd/core/replication/cluster";
 import type { SimNetwork } from "../network/index.ts";
 import type { SimHost } from "../node/index.ts";
 import type { Random, World } from "../world/index.ts";

@@ -1,5 +1,5 @@
 /**
- * Byte streams between simulated nodes, on which the production `core/peer` runs. This folder does not parse frames,
+ * Byte streams between simulated nodes, on which the production `core/transport` runs. This folder does not parse frames,
  * and reads only the first byte of a message.
  *
  * Fault model

@@ -1,6 +1,6 @@
 import type { NodeId } from "sherd/core/base";
 import type { PeerLinks } from "sherd/core/env";
-import { MessageTag } from "sherd/core/messages";
+import { MessageTag } from "sherd/core/replication/messages";
 import type { Random, World } from "../world/index.ts";
 import type { SimNetwork } from "./network.ts";
 

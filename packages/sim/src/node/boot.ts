@@ -11,14 +11,20 @@ import {
   utf8,
   utf8Bytes,
 } from "sherd/core/base";
-import { DirectoryLevels, type LevelMarks, mayBootstrap, type NodeInfo, SavedMap } from "sherd/core/cluster";
-import { commandByOpcode } from "sherd/core/command";
 import type { Disk, Network } from "sherd/core/env";
-import { type Log, type LogHandler, openLog } from "sherd/core/log";
+import { commandByOpcode } from "sherd/core/execution/commands";
 import { type Node, openNode, TickClock } from "sherd/core/node";
-import { JoinClient, openPeers, type Peers, type PeersHandler } from "sherd/core/peer";
 import { createRaftCore, RAFT_CORE_OPTIONS } from "sherd/core/raft";
-import { openStore, type Store } from "sherd/core/store";
+import {
+  DirectoryLevels,
+  type LevelMarks,
+  mayBootstrap,
+  type NodeInfo,
+  SavedMap,
+} from "sherd/core/replication/cluster";
+import { openStore, type Store } from "sherd/core/storage/store";
+import { type Log, type LogHandler, openLog } from "sherd/core/storage/wal";
+import { JoinClient, openPeers, type Peers, type PeersHandler } from "sherd/core/transport";
 import { faultyLinks } from "../network/index.ts";
 import { type Random, Violation } from "../world/index.ts";
 import { type Clocks, type ObservedEngine, SimEnv } from "./env.ts";

@@ -1,4 +1,5 @@
 import { crc32, LEVEL_1, latin1, type Slot } from "sherd/core/base";
+import type { PeerLinks } from "sherd/core/env";
 import {
   type CollectionPages,
   type CommandContext,
@@ -7,11 +8,10 @@ import {
   type RowEdit,
   slotFor,
   type TransactionSlices,
-} from "sherd/core/command";
-import type { PeerLinks } from "sherd/core/env";
+} from "sherd/core/execution/commands";
 import type { Node } from "sherd/core/node";
-import { type Row, RowKind } from "sherd/core/store";
-import { nextExpiryOf } from "sherd/core/tree";
+import { nextExpiryOf } from "sherd/core/storage/btree";
+import { type Row, RowKind } from "sherd/core/storage/store";
 import { type Coverage, Violation } from "../world/index.ts";
 import { replaceMethods } from "./observed-raft.ts";
 import type { SimProcess } from "./process.ts";

@@ -1,10 +1,10 @@
-import type { LevelMarks } from "sherd/core/cluster";
-import type { CommandSpec } from "sherd/core/command";
 import type { Disk, Engine, PeerLinks } from "sherd/core/env";
-import type { Log } from "sherd/core/log";
+import type { CommandSpec } from "sherd/core/execution/commands";
 import type { Node } from "sherd/core/node";
 import type { RaftCore } from "sherd/core/raft";
-import type { Store } from "sherd/core/store";
+import type { LevelMarks } from "sherd/core/replication/cluster";
+import type { Store } from "sherd/core/storage/store";
+import type { Log } from "sherd/core/storage/wal";
 import type { Database } from "sherd/platform/leveldb";
 import type { World } from "../world/index.ts";
 import type { SimProcess } from "./process.ts";

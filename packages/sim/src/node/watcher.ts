@@ -1,6 +1,6 @@
 import type { Level, Slot } from "sherd/core/base";
-import type { Log } from "sherd/core/log";
 import type { Node } from "sherd/core/node";
+import type { Log } from "sherd/core/storage/wal";
 import type { RaftWatcher } from "./observed-raft.ts";
 
 /** Row versions and session ids are entry index × `PLACES` + position in the entry (docs/formats/entry.md). */

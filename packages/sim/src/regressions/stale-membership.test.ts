@@ -1,7 +1,7 @@
 import { type GroupId, groupId, META_GROUP } from "sherd/core/base";
-import { addToken, admitNode, drainNode, emptyMap } from "sherd/core/cluster";
 import type { ChangeMembers } from "sherd/core/node";
 import { EntryKind } from "sherd/core/raft";
+import { addToken, admitNode, drainNode, emptyMap } from "sherd/core/replication/cluster";
 import { expect, test } from "vitest";
 import { replaceMethods, type Sabotage, type SimHost } from "../node/index.ts";
 import { Story } from "../testing/story.ts";

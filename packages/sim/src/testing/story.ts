@@ -1,6 +1,6 @@
 import { type GroupId, groupId } from "sherd/core/base";
-import { type LevelMarks, NEW_MARKS } from "sherd/core/cluster";
-import type { LogOptions } from "sherd/core/log";
+import { type LevelMarks, NEW_MARKS } from "sherd/core/replication/cluster";
+import type { LogOptions } from "sherd/core/storage/wal";
 import type { Operation } from "../checkers/index.ts";
 import { Cluster } from "../cluster.ts";
 import type { Sabotage, SimHost } from "../node/index.ts";

@@ -1,5 +1,5 @@
 import { latin1 } from "sherd/core/base";
-import type { Reply } from "sherd/core/command";
+import type { Reply } from "sherd/core/execution/commands";
 import type { SimHost } from "../node/index.ts";
 import { Violation, type World } from "../world/index.ts";
 import { Caller } from "./caller.ts";

@@ -1,6 +1,6 @@
 import { keySlot } from "@sherd/client/protocol";
 import { assert, latin1, latin1Bytes, type Slot, slot as toSlot } from "sherd/core/base";
-import { type CommandSpec, commandByName, type Reply } from "sherd/core/command";
+import { type CommandSpec, commandByName, type Reply } from "sherd/core/execution/commands";
 import type { Request } from "sherd/core/node";
 import type { Command, Operation } from "../checkers/index.ts";
 import type { SimHost } from "../node/index.ts";

@@ -1,5 +1,5 @@
 import { concatBytes } from "sherd/core/base";
-import type { Reply } from "sherd/core/command";
+import type { Reply } from "sherd/core/execution/commands";
 import { describe, type Operation } from "../checkers/index.ts";
 import type { SimHost } from "../node/index.ts";
 import { type Random, Violation, type World } from "../world/index.ts";

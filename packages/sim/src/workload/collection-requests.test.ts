@@ -1,7 +1,7 @@
 import { RespError, type RespValue } from "@sherd/client/protocol";
 import { latin1 } from "sherd/core/base";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { RedisOracle, redisVersion } from "../../../server/src/core/command/testing/redis.ts";
+import { RedisOracle, redisVersion } from "../../../server/src/core/execution/commands/testing/redis.ts";
 import {
   execute,
   Failure,

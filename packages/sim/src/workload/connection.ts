@@ -1,6 +1,6 @@
 import { RespError, RespReplyParser, type RespValue } from "@sherd/client/protocol";
-import type { ClientSocket, Connection } from "sherd/core/client";
-import type { Reply } from "sherd/core/command";
+import type { Reply } from "sherd/core/execution/commands";
+import type { ClientSocket, Connection } from "sherd/core/service/connection";
 import type { SimHost, SimProcess } from "../node/index.ts";
 import { type Random, Violation, type World } from "../world/index.ts";
 

@@ -1,4 +1,4 @@
-import type { Reply } from "sherd/core/command";
+import type { Reply } from "sherd/core/execution/commands";
 import type { SimHost } from "../node/index.ts";
 import { Violation, type World } from "../world/index.ts";
 import { Caller } from "./caller.ts";

@@ -1,6 +1,6 @@
 import { encodeCommand } from "@sherd/client/protocol";
 import { latin1, latin1Bytes } from "sherd/core/base";
-import type { Reply } from "sherd/core/command";
+import type { Reply } from "sherd/core/execution/commands";
 import type { Operation } from "../checkers/index.ts";
 import type { SimHost } from "../node/index.ts";
 import { type Random, Violation, type World } from "../world/index.ts";

@@ -1,7 +1,7 @@
 import { keySlot } from "@sherd/client/protocol";
 import { LEVEL_3, latin1, latin1Bytes, slot } from "sherd/core/base";
-import type { Reply } from "sherd/core/command";
-import { Sessions } from "sherd/core/machine";
+import type { Reply } from "sherd/core/execution/commands";
+import { Sessions } from "sherd/core/execution/state-machine";
 import type { SimHost } from "../node/index.ts";
 import { Violation, type World } from "../world/index.ts";
 import { Caller } from "./caller.ts";

@@ -1,6 +1,6 @@
 import { encodeCommand } from "@sherd/client/protocol";
 import { concatBytes, latin1Bytes } from "sherd/core/base";
-import type { Reply } from "sherd/core/command";
+import type { Reply } from "sherd/core/execution/commands";
 import { type Command, describe, type Operation, type Watched } from "../checkers/index.ts";
 import { Violation } from "../world/index.ts";
 import { argsOf, judge } from "./call.ts";

@@ -1,5 +1,5 @@
 import { latin1Bytes } from "sherd/core/base";
-import { allCommands, type CommandSpec, validateCommand } from "sherd/core/command";
+import { allCommands, type CommandSpec, validateCommand } from "sherd/core/execution/commands";
 import { expect, test } from "vitest";
 import { Random } from "../world/index.ts";
 import { COMMANDS, vocabularyOf, Words } from "./words.ts";

@@ -1,4 +1,4 @@
-import { allCommands } from "sherd/core/command";
+import { allCommands } from "sherd/core/execution/commands";
 import type { Random } from "../world/index.ts";
 import { SCRIPTS, scriptName } from "./scripts.ts";
 import { STREAM_ARGUMENTS } from "./stream-words.ts";

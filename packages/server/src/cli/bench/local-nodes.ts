@@ -4,7 +4,7 @@ import { request as requestTls } from "node:https";
 import { join } from "node:path";
 import { z } from "zod";
 import { SherdError } from "../../core/base/index.ts";
-import type { NodeAddresses } from "../../core/cluster/index.ts";
+import type { NodeAddresses } from "../../core/replication/cluster/index.ts";
 import { lockHolder } from "../../platform/disk/index.ts";
 import type { ClientTls } from "../tls-options.ts";
 

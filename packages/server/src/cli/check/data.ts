@@ -1,7 +1,7 @@
 import { existsSync } from "node:fs";
 import { SherdError } from "../../core/base/index.ts";
 import type { Engine, Env } from "../../core/env/index.ts";
-import { StoredRows } from "../../core/store/index.ts";
+import { StoredRows } from "../../core/storage/store/index.ts";
 import { dataPaths } from "../../daemon/identity.ts";
 import { lockDirectory } from "../../platform/disk/index.ts";
 import { platformEnv } from "../../platform/env.ts";

@@ -1,6 +1,6 @@
 import { ByteReader, LEVEL_1, LEVEL_3, type Slot } from "../../core/base/index.ts";
-import { RowKind, type StoredKeyspace, type StoredPart, type StoredRows } from "../../core/store/index.ts";
-import { hasLegacyId, idOf, pagesBelow, valuePages } from "../../core/tree/index.ts";
+import { hasLegacyId, idOf, pagesBelow, valuePages } from "../../core/storage/btree/index.ts";
+import { RowKind, type StoredKeyspace, type StoredPart, type StoredRows } from "../../core/storage/store/index.ts";
 import { describeBytes } from "../target/types.ts";
 import { pageName, type ValueProblem } from "./stored-values.ts";
 
@@ -31,7 +31,7 @@ const FINISH = "Run `sherd cluster upgrade --finish` before it is written again"
 
 /**
  * Finds collections to which format level 2 assigned the same id, or an id that it will assign again
- * (`core/tree/value-id.ts`). Collections that already share a page have lost data. The others are at risk below format
+ * (`core/storage/btree/value-id.ts`). Collections that already share a page have lost data. The others are at risk below format
  * level 3 and safe from then on.
  */
 export async function checkValueIds(rows: StoredRows, report: (problem: ValueProblem) => void): Promise<void> {

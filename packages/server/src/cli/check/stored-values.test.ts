@@ -1,10 +1,10 @@
 import { expect, test } from "vitest";
 import { LEVEL_2, latin1 } from "../../core/base/index.ts";
 import type { Engine } from "../../core/env/index.ts";
-import { Entries, Replica } from "../../core/machine/testing/replica.ts";
-import { StoredRows } from "../../core/store/index.ts";
-import { keyClass, RowClass } from "../../core/store/layout.ts";
-import type { World } from "../../core/store/testing/world.ts";
+import { Entries, Replica } from "../../core/execution/state-machine/testing/replica.ts";
+import { StoredRows } from "../../core/storage/store/index.ts";
+import { keyClass, RowClass } from "../../core/storage/store/layout.ts";
+import type { World } from "../../core/storage/store/testing/world.ts";
 import { checkValueIds } from "./shared-ids.ts";
 import { StoredValues, type ValueProblem, type ValuesChecked } from "./stored-values.ts";
 

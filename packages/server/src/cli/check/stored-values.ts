@@ -1,5 +1,4 @@
 import { hashSlotOf, type Slot } from "../../core/base/index.ts";
-import { type Row, RowKind, type StoredKeyspace, type StoredPart, type StoredRows } from "../../core/store/index.ts";
 import {
   type EntrySortKey,
   hasClaimPage,
@@ -9,7 +8,14 @@ import {
   pagesBelow,
   rootsOf,
   type UnlinkedPage,
-} from "../../core/tree/index.ts";
+} from "../../core/storage/btree/index.ts";
+import {
+  type Row,
+  RowKind,
+  type StoredKeyspace,
+  type StoredPart,
+  type StoredRows,
+} from "../../core/storage/store/index.ts";
 
 /** The number of B+tree pages that are read in one batch. */
 const PAGES_AT_ONCE = 256;

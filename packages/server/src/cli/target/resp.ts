@@ -1,6 +1,6 @@
 import { type Answer as ClientAnswer, ClientError, ClusterConnections, RespConnection, RespError } from "@sherd/client";
 import { SherdError, utf8Bytes } from "../../core/base/index.ts";
-import { hiddenDifferenceOf } from "../../platform/unseen.ts";
+import { hiddenDifferenceOf } from "../../platform/invisible-characters.ts";
 import type { RespAddress, TargetAddress } from "../options.ts";
 import { diagnoseTlsMismatch } from "../tls-mismatch.ts";
 import {

@@ -1,9 +1,9 @@
 import { expect } from "vitest";
 import { SherdError } from "../../core/base/index.ts";
+import type { AgentAddress, AgentCalls, NodeReport, NodeState } from "../../daemon/agent/index.ts";
 import { type ClusterFile, DEFAULT_PORTS } from "../../daemon/cluster-file.ts";
-import type { AgentAddress, AgentCalls, NodeReport, NodeState } from "../../daemon/machine/index.ts";
-import type { CreationRequest } from "../machine/create-cluster.ts";
-import type { AgentClient } from "../machine/options.ts";
+import type { CreationRequest } from "../agent/create-cluster.ts";
+import type { AgentClient } from "../agent/options.ts";
 
 interface Part {
   readonly file: ClusterFile | undefined;

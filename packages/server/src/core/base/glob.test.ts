@@ -1,6 +1,6 @@
 import fc from "fast-check";
 import { expect, onTestFinished, test } from "vitest";
-import { RedisOracle, redisVersion } from "../command/testing/redis.ts";
+import { RedisOracle, redisVersion } from "../execution/commands/testing/redis.ts";
 import { Glob } from "./glob.ts";
 import { latin1, latin1Bytes } from "./text.ts";
 

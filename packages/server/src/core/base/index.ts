@@ -12,6 +12,8 @@
  *
  * This folder does no I/O, reads no clock, and knows nothing about shards.
  */
+
+export { appended, hasOwnBuffer, markImmutable } from "./append-buffer.ts";
 export { assert, InvariantViolation, unreachable } from "./assert.ts";
 export { BatchSize } from "./batch-size.ts";
 export {
@@ -28,19 +30,18 @@ export {
   u32At,
   u64At,
 } from "./bytes.ts";
-export { RateLimitedLog } from "./complaints.ts";
 export { crc32 } from "./crc32.ts";
 export { digitsOf, putDigits } from "./digits.ts";
 export { DurationHistogram } from "./duration-histogram.ts";
 export { type ErrorCode, errorCatalogue, SherdError } from "./errors.ts";
 export { Glob } from "./glob.ts";
-export { appended, hasOwnBuffer, markImmutable } from "./growing.ts";
 export * from "./ids.ts";
-export { ZeroCopyWriter } from "./lending-writer.ts";
 export { LEVEL_1, LEVEL_2, LEVEL_3, LEVEL_NEWEST, type Level } from "./level.ts";
 export * from "./limits.ts";
 export { MARKS, type Mark, mark, observeMarks } from "./marks.ts";
+export { RateLimitedLog } from "./rate-limited-log.ts";
 export { DATABASES, databaseOf, hashSlotOf, inAnySlots, inDatabase, isInAnySlots } from "./slots.ts";
 export { BumpAllocator, smallBytes, smallCopy } from "./small-buffers.ts";
 export { latin1, latin1Bytes, utf8, utf8Bytes } from "./text.ts";
 export * from "./work-limits.ts";
+export { ZeroCopyWriter } from "./zero-copy-writer.ts";

@@ -1,5 +1,5 @@
 /**
- * Limits on the cost of commands. Cost is measured in bytes scanned or copied (see command/level-1/work.ts), which
+ * Limits on the cost of commands. Cost is measured in bytes scanned or copied (see commands/level-1/work.ts), which
  * approximates CPU time but is the same on every replica.
  */
 const KIB = 1024;

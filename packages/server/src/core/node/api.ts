@@ -1,10 +1,10 @@
 import type { GroupId, NodeId, Slot } from "../base/index.ts";
-import type { ClusterMap } from "../cluster/index.ts";
-import type { Reply } from "../command/index.ts";
-import type { AdmissionControl } from "../gate/index.ts";
-import type { LeaderHint } from "../leadership/index.ts";
-import type { Published } from "../messages/index.ts";
-import type { Request } from "../replica/index.ts";
+import type { AdmissionControl } from "../execution/admission/index.ts";
+import type { Reply } from "../execution/commands/index.ts";
+import type { ClusterMap } from "../replication/cluster/index.ts";
+import type { LeaderHint } from "../replication/leadership/index.ts";
+import type { Published } from "../replication/messages/index.ts";
+import type { Request } from "../replication/replica/index.ts";
 import type { ChangeMembers } from "./member-changes.ts";
 import type { ReplicationProgress } from "./replication-progress.ts";
 import type { LatencySource } from "./status/collector.ts";

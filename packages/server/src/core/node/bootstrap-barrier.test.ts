@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { clusterId, type NodeId, nodeId } from "../base/index.ts";
-import { type ClusterMap, emptyMap, membershipOf, type NodeInfo } from "../cluster/index.ts";
+import { type ClusterMap, emptyMap, membershipOf, type NodeInfo } from "../replication/cluster/index.ts";
 import { BootstrapBarrier, GRACE_PERIOD_MS } from "./bootstrap-barrier.ts";
 
 const [A, B, C] = ["a", "b", "c"].map((digit) => nodeId(digit.repeat(40))) as [NodeId, NodeId, NodeId];

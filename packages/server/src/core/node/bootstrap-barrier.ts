@@ -1,6 +1,6 @@
 import type { NodeId } from "../base/index.ts";
-import { type CurrentMap, contactsNeeded } from "../cluster/index.ts";
 import type { Env } from "../env/index.ts";
+import { type CurrentMap, contactsNeeded } from "../replication/cluster/index.ts";
 
 /**
  * How long the barrier waits for the remaining nodes once enough have connected. A reachable node connects in this

@@ -1,8 +1,8 @@
 import { expect, test } from "vitest";
 import { type NodeId, nodeId, PEER_FRAME_BYTES_TARGET, utf8Bytes } from "../base/index.ts";
-import type { ClusterMap } from "../cluster/index.ts";
 import type { PeerLinks } from "../env/index.ts";
-import { encodePublished, type Published } from "../messages/index.ts";
+import type { ClusterMap } from "../replication/cluster/index.ts";
+import { encodePublished, type Published } from "../replication/messages/index.ts";
 import { Broadcast, PUBLISHED_QUEUE_BYTES_MAX } from "./broadcast.ts";
 
 const [SELF, FIRST, SECOND] = ["a", "b", "c"].map((digit) => nodeId(digit.repeat(40))) as [NodeId, NodeId, NodeId];

@@ -1,7 +1,7 @@
 import { type NodeId, PEER_FRAME_BYTES_TARGET } from "../base/index.ts";
-import type { CurrentMap } from "../cluster/index.ts";
 import type { Env, PeerLinks } from "../env/index.ts";
-import { encodePublished, type Published } from "../messages/index.ts";
+import type { CurrentMap } from "../replication/cluster/index.ts";
+import { encodePublished, type Published } from "../replication/messages/index.ts";
 
 const MIB = 1024 * 1024;
 

@@ -16,9 +16,9 @@
  * It does not: choose leaders (`leadership/`), route requests (`routing/`), open files or sockets, or parse RESP.
  */
 
-export type { LeaderHint } from "../leadership/index.ts";
-export type { Published } from "../messages/index.ts";
-export type { Request } from "../replica/index.ts";
+export type { LeaderHint } from "../replication/leadership/index.ts";
+export type { Published } from "../replication/messages/index.ts";
+export type { Request } from "../replication/replica/index.ts";
 export type { NodeApi } from "./api.ts";
 export type { ChangeMembers } from "./member-changes.ts";
 export { movedTo } from "./moved.ts";

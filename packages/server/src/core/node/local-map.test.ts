@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { bootCounter, clusterId, directoryId, nodeId } from "../base/index.ts";
-import { announceNode, type ClusterMap, emptyMap, type NodeInfo, type UserInfo } from "../cluster/index.ts";
+import { announceNode, type ClusterMap, emptyMap, type NodeInfo, type UserInfo } from "../replication/cluster/index.ts";
 import { LocalMap } from "./local-map.ts";
 
 const base = emptyMap(clusterId("ab".repeat(20)));

@@ -1,7 +1,13 @@
 import { type GroupId, hashSlotOf, META_GROUP, type NodeId, SLOT_COUNT, type Slot } from "../base/index.ts";
-import { type ClusterMap, type CurrentMap, encodeMap, isSuccessorOf, type NodeInfo } from "../cluster/index.ts";
 import type { PeerLinks } from "../env/index.ts";
-import { encodeMapMessage, encodeMapRequest } from "../messages/index.ts";
+import {
+  type ClusterMap,
+  type CurrentMap,
+  encodeMap,
+  isSuccessorOf,
+  type NodeInfo,
+} from "../replication/cluster/index.ts";
+import { encodeMapMessage, encodeMapRequest } from "../replication/messages/index.ts";
 
 /**
  * This node's copy of the cluster map. A node that hosts a replica of the meta group gets a new map by applying the

@@ -1,10 +1,10 @@
 import type { GroupId, Index } from "../base/index.ts";
 import type { Env } from "../env/index.ts";
-import type { LeaderHints, Leadership } from "../leadership/index.ts";
-import type { LogHandler } from "../log/index.ts";
 import type { RaftCore } from "../raft/index.ts";
-import type { Replica } from "../replica/index.ts";
-import type { Store } from "../store/index.ts";
+import type { LeaderHints, Leadership } from "../replication/leadership/index.ts";
+import type { Replica } from "../replication/replica/index.ts";
+import type { Store } from "../storage/store/index.ts";
+import type { LogHandler } from "../storage/wal/index.ts";
 
 interface LogEventsDependencies {
   readonly env: Env;

@@ -1,4 +1,7 @@
 import { type ClusterId, clusterId, META_GROUP, type Slot, utf8Bytes } from "../base/index.ts";
+import type { Env } from "../env/index.ts";
+import type { CommandSpec, Reply } from "../execution/commands/index.ts";
+import { ANNOUNCE, MAP_VERSION, MEMBERS, USERS } from "../execution/state-machine/index.ts";
 import {
   admitNode,
   encodeMembersChange,
@@ -10,13 +13,10 @@ import {
   mayTakePlannedId,
   type NodeInfo,
   originalIdOf,
-} from "../cluster/index.ts";
-import type { CommandSpec, Reply } from "../command/index.ts";
-import type { Env } from "../env/index.ts";
-import type { LeaderHints } from "../leadership/index.ts";
-import { ANNOUNCE, MAP_VERSION, MEMBERS, USERS } from "../machine/index.ts";
-import type { Request } from "../replica/index.ts";
-import type { Requests } from "../routing/index.ts";
+} from "../replication/cluster/index.ts";
+import type { LeaderHints } from "../replication/leadership/index.ts";
+import type { Request } from "../replication/replica/index.ts";
+import type { Requests } from "../replication/routing/index.ts";
 import type { LocalMap } from "./local-map.ts";
 import { type ChangeMembers, MemberChanges } from "./member-changes.ts";
 import { type ChangeUsers, UserChanges } from "./user-changes.ts";

@@ -1,7 +1,7 @@
 import { REQUEST_MS_MAX } from "../base/index.ts";
-import { type CurrentMap, MAP_CONFLICT, type MembersChange, MembershipDraft } from "../cluster/index.ts";
-import { type ErrorReply, err, errorReply, OK, type Reply } from "../command/index.ts";
 import type { Env } from "../env/index.ts";
+import { type ErrorReply, err, errorReply, OK, type Reply } from "../execution/commands/index.ts";
+import { type CurrentMap, MAP_CONFLICT, type MembersChange, MembershipDraft } from "../replication/cluster/index.ts";
 
 /** The maximum number of membership changes that can be pending on one node. */
 const MEMBER_CHANGES_WAITING_MAX = 64;

@@ -11,12 +11,18 @@ import {
   replicaId,
   term,
 } from "../base/index.ts";
-import { type ClusterMap, type GroupReport, type MembersChange, membershipOf, NEW_MARKS } from "../cluster/index.ts";
-import type { Reply } from "../command/index.ts";
 import type { PeerLinks } from "../env/index.ts";
-import { decodeMessage, type MembersMessage, MessageTag } from "../messages/index.ts";
+import type { Reply } from "../execution/commands/index.ts";
 import type { PeerProgress, RaftCore } from "../raft/index.ts";
-import type { Replica } from "../replica/index.ts";
+import {
+  type ClusterMap,
+  type GroupReport,
+  type MembersChange,
+  membershipOf,
+  NEW_MARKS,
+} from "../replication/cluster/index.ts";
+import { decodeMessage, type MembersMessage, MessageTag } from "../replication/messages/index.ts";
+import type { Replica } from "../replication/replica/index.ts";
 import { MembershipController } from "./membership-controller.ts";
 
 const [SELF, SECOND, THIRD, FOURTH] = ["a", "b", "c", "d"].map((digit) => nodeId(digit.repeat(40))) as [

@@ -7,6 +7,9 @@ import {
   type NodeId,
   type ReplicaId,
 } from "../base/index.ts";
+import type { Env, PeerLinks } from "../env/index.ts";
+import type { Reply } from "../execution/commands/index.ts";
+import { encodeConfChange, type MemberChange, type RaftCore } from "../raft/index.ts";
 import {
   type ClusterMap,
   type CurrentMap,
@@ -15,15 +18,12 @@ import {
   type MembersChange,
   nextSteps,
   nodeOf,
-} from "../cluster/index.ts";
-import type { Reply } from "../command/index.ts";
-import type { Env, PeerLinks } from "../env/index.ts";
-import type { LeaderHints } from "../leadership/index.ts";
-import type { Log } from "../log/index.ts";
-import { encodeMembers, type MembersMessage } from "../messages/index.ts";
-import { encodeConfChange, type MemberChange, type RaftCore } from "../raft/index.ts";
-import type { Replica } from "../replica/index.ts";
-import type { Upgrade } from "../upgrade/index.ts";
+} from "../replication/cluster/index.ts";
+import type { LeaderHints } from "../replication/leadership/index.ts";
+import { encodeMembers, type MembersMessage } from "../replication/messages/index.ts";
+import type { Replica } from "../replication/replica/index.ts";
+import type { Upgrade } from "../replication/upgrade/index.ts";
+import type { Log } from "../storage/wal/index.ts";
 
 /** Reports older than this are ignored. Leaders report at least twice in this time. */
 const REPORT_MS_MAX = 2_000;

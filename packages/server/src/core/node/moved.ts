@@ -1,5 +1,5 @@
 import type { GroupId, Slot } from "../base/index.ts";
-import { type ErrorReply, movedReply } from "../command/index.ts";
+import { type ErrorReply, movedReply } from "../execution/commands/index.ts";
 import type { NodeApi } from "./api.ts";
 
 /**

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { clusterId, type GroupId, groupId, nodeId, type ReplicaId, replicaId } from "../base/index.ts";
-import type { ClusterMap } from "../cluster/index.ts";
-import type { Keyspace } from "../store/index.ts";
+import type { ClusterMap } from "../replication/cluster/index.ts";
+import type { Keyspace } from "../storage/store/index.ts";
 import { type OpenNodeOptions, openNode } from "./open.ts";
 
 const SELF = nodeId("a".repeat(40));

@@ -1,10 +1,10 @@
 import { type GroupId, type Index, index, META_GROUP, NO_REPLICA, type ReplicaId, SherdError } from "../base/index.ts";
-import { type ClusterMap, isRemoved, membersOf, metaSystemRows } from "../cluster/index.ts";
-import type { RecoveredGroup } from "../log/index.ts";
-import { AppliedState, initialSystemRows, keptAfter, putVoteOnlyRows } from "../machine/index.ts";
+import { AppliedState, initialSystemRows, keptAfter, putVoteOnlyRows } from "../execution/state-machine/index.ts";
 import { BOOTSTRAP, type GroupStart } from "../raft/index.ts";
-import { positionWithoutRows, recoverGroup } from "../replica/index.ts";
-import type { Keyspace } from "../store/index.ts";
+import { type ClusterMap, isRemoved, membersOf, metaSystemRows } from "../replication/cluster/index.ts";
+import { positionWithoutRows, recoverGroup } from "../replication/replica/index.ts";
+import type { Keyspace } from "../storage/store/index.ts";
+import type { RecoveredGroup } from "../storage/wal/index.ts";
 import { Node } from "./node.ts";
 import type { NodeOptions } from "./options.ts";
 

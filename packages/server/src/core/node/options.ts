@@ -1,12 +1,12 @@
-import type { ClusterMap, DirectoryLevels, NodeInfo } from "../cluster/index.ts";
-import type { CommandSpec } from "../command/index.ts";
 import type { Env, PeerLinks } from "../env/index.ts";
-import type { AdmissionLimits } from "../gate/index.ts";
-import type { Log } from "../log/index.ts";
-import type { ShardLimits } from "../machine/index.ts";
+import type { AdmissionLimits } from "../execution/admission/index.ts";
+import type { CommandSpec } from "../execution/commands/index.ts";
+import type { ScriptEngine } from "../execution/scripting/index.ts";
+import type { ShardLimits } from "../execution/state-machine/index.ts";
 import type { RaftCore } from "../raft/index.ts";
-import type { ScriptEngine } from "../script/index.ts";
-import type { Store } from "../store/index.ts";
+import type { ClusterMap, DirectoryLevels, NodeInfo } from "../replication/cluster/index.ts";
+import type { Store } from "../storage/store/index.ts";
+import type { Log } from "../storage/wal/index.ts";
 
 /** What the daemon or the simulator opens before the node, and passes to it. */
 export interface NodeOptions {

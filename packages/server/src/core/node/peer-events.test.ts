@@ -6,7 +6,7 @@ import {
   encodeMapMessage,
   encodeRaft,
   encodeTransferMessage,
-} from "../messages/index.ts";
+} from "../replication/messages/index.ts";
 import { PeerEvents, type PeerEventsDependencies } from "./peer-events.ts";
 
 const PEER = nodeId("a".repeat(40));

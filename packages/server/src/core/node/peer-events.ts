@@ -1,12 +1,12 @@
 import type { GroupId, NodeId, RateLimitedLog } from "../base/index.ts";
-import type { NodeInfo } from "../cluster/index.ts";
 import type { Env, PeerLinks, PeerLinksHandler } from "../env/index.ts";
-import type { LeaderHints, Leadership } from "../leadership/index.ts";
-import { decodeMessage, MessageTag, type PeerMessage } from "../messages/index.ts";
 import type { RaftCore } from "../raft/index.ts";
-import type { Replica } from "../replica/index.ts";
-import type { Requests } from "../routing/index.ts";
-import type { Upgrade } from "../upgrade/index.ts";
+import type { NodeInfo } from "../replication/cluster/index.ts";
+import type { LeaderHints, Leadership } from "../replication/leadership/index.ts";
+import { decodeMessage, MessageTag, type PeerMessage } from "../replication/messages/index.ts";
+import type { Replica } from "../replication/replica/index.ts";
+import type { Requests } from "../replication/routing/index.ts";
+import type { Upgrade } from "../replication/upgrade/index.ts";
 import type { BootstrapBarrier } from "./bootstrap-barrier.ts";
 import type { Broadcast } from "./broadcast.ts";
 import type { LocalMap } from "./local-map.ts";

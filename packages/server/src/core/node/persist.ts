@@ -1,8 +1,8 @@
 import type { GroupId } from "../base/index.ts";
 import { mark } from "../base/index.ts";
-import type { Log } from "../log/index.ts";
 import type { HardState, OutMessage, RaftCore, Ready } from "../raft/index.ts";
-import type { Replica } from "../replica/index.ts";
+import type { Replica } from "../replication/replica/index.ts";
+import type { Log } from "../storage/wal/index.ts";
 
 interface Item {
   readonly ready: Ready;

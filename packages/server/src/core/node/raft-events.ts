@@ -1,10 +1,10 @@
 import { EMPTY_BYTES, type GroupId, type Index, type ReplicaId, type Term } from "../base/index.ts";
-import { type CurrentMap, nodeOf } from "../cluster/index.ts";
 import type { Env, PeerLinks } from "../env/index.ts";
-import type { Log } from "../log/index.ts";
-import { encodeRaft } from "../messages/index.ts";
 import type { ConfState, DropReason, Entry, OutMessage, RaftCore, RaftEvents, Ready, Role } from "../raft/index.ts";
-import type { Replica } from "../replica/index.ts";
+import { type CurrentMap, nodeOf } from "../replication/cluster/index.ts";
+import { encodeRaft } from "../replication/messages/index.ts";
+import type { Replica } from "../replication/replica/index.ts";
+import type { Log } from "../storage/wal/index.ts";
 import type { PersistQueue } from "./persist.ts";
 
 /** `MessageType::MsgSnapshot` in raft-rs. This message is sent within the snapshot transfer, after the rows. */

@@ -1,17 +1,22 @@
 import { type GroupId, type Index, META_GROUP, type NodeId, type ReplicaId, type Slot, utf8 } from "../base/index.ts";
-import { type ClusterMap, MetaStateMachine, nodeOf } from "../cluster/index.ts";
-import type { CommandSpec } from "../command/index.ts";
 import type { Env, PeerLinks } from "../env/index.ts";
-import type { AdmissionControl } from "../gate/index.ts";
-import type { LeaderHints } from "../leadership/index.ts";
-import type { Log } from "../log/index.ts";
-import { KeyspaceStatistics, ShardStateMachine, type StateMachine, VoteOnlyStateMachine } from "../machine/index.ts";
-import { encodeTransferMessage } from "../messages/index.ts";
+import type { AdmissionControl } from "../execution/admission/index.ts";
+import type { CommandSpec } from "../execution/commands/index.ts";
+import type { Effect } from "../execution/scripting/index.ts";
+import {
+  KeyspaceStatistics,
+  ShardStateMachine,
+  type StateMachine,
+  VoteOnlyStateMachine,
+} from "../execution/state-machine/index.ts";
 import type { GroupStart, RaftCore, RaftEvents } from "../raft/index.ts";
-import { type HostingNode, Replica, type Rerouted } from "../replica/index.ts";
-import type { Requests } from "../routing/index.ts";
-import type { Effect } from "../script/index.ts";
-import type { Keyspace, Store } from "../store/index.ts";
+import { type ClusterMap, MetaStateMachine, nodeOf } from "../replication/cluster/index.ts";
+import type { LeaderHints } from "../replication/leadership/index.ts";
+import { encodeTransferMessage } from "../replication/messages/index.ts";
+import { type HostingNode, Replica, type Rerouted } from "../replication/replica/index.ts";
+import type { Requests } from "../replication/routing/index.ts";
+import type { Keyspace, Store } from "../storage/store/index.ts";
+import type { Log } from "../storage/wal/index.ts";
 import type { Broadcast } from "./broadcast.ts";
 import type { LocalMap } from "./local-map.ts";
 import type { NodeOptions } from "./options.ts";

@@ -1,11 +1,11 @@
 import { type GroupId, index, META_GROUP, NO_REPLICA, type NodeId, type ReplicaId, term } from "../base/index.ts";
-import { type CurrentMap, isRemoved, placementsOf, waitingMetaRows } from "../cluster/index.ts";
 import type { Env } from "../env/index.ts";
-import type { Log } from "../log/index.ts";
-import { waitingSystemRows } from "../machine/index.ts";
+import { waitingSystemRows } from "../execution/state-machine/index.ts";
 import type { GroupStart } from "../raft/index.ts";
-import type { Replica } from "../replica/index.ts";
-import type { Store } from "../store/index.ts";
+import { type CurrentMap, isRemoved, placementsOf, waitingMetaRows } from "../replication/cluster/index.ts";
+import type { Replica } from "../replication/replica/index.ts";
+import type { Store } from "../storage/store/index.ts";
+import type { Log } from "../storage/wal/index.ts";
 import type { ReplicaHost } from "./replica-host.ts";
 
 interface ReconcilerDependencies {

@@ -1,5 +1,5 @@
 import type { Env } from "../env/index.ts";
-import type { Replica } from "../replica/index.ts";
+import type { Replica } from "../replication/replica/index.ts";
 
 /** The maximum time for which followers defer applying in favour of new leaders. */
 export const LEADERS_FIRST_MS_MAX = 5_000;

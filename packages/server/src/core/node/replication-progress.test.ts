@@ -1,8 +1,8 @@
 import { expect, test } from "vitest";
 import { groupId, index, replicaId, slot } from "../base/index.ts";
-import type { CommandContext, Reply } from "../command/index.ts";
+import type { CommandContext, Reply } from "../execution/commands/index.ts";
 import type { RaftCore } from "../raft/index.ts";
-import type { Replica } from "../replica/index.ts";
+import type { Replica } from "../replication/replica/index.ts";
 import { createProgressCommand, decodeProgress, type ReplicationProgress } from "./replication-progress.ts";
 
 /** Queries a leader that has applied ten entries, and `done` commands of the next one. */

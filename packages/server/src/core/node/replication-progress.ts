@@ -1,8 +1,14 @@
 import type { GroupId, Slot } from "../base/index.ts";
-import { type CommandSpec, defineInternalCommand, integer, NOT_RESIDENT, type Reply } from "../command/index.ts";
-import { Opcode } from "../machine/index.ts";
+import {
+  type CommandSpec,
+  defineInternalCommand,
+  integer,
+  NOT_RESIDENT,
+  type Reply,
+} from "../execution/commands/index.ts";
+import { Opcode } from "../execution/state-machine/index.ts";
 import type { RaftCore } from "../raft/index.ts";
-import type { Replica } from "../replica/index.ts";
+import type { Replica } from "../replication/replica/index.ts";
 
 /** The replication progress of a shard, as its leader sees it. */
 export interface ReplicationProgress {

@@ -1,4 +1,4 @@
-import type { TransferHolder } from "../replica/index.ts";
+import type { TransferHolder } from "../replication/replica/index.ts";
 
 type Direction = "send" | "receive";
 

@@ -1,7 +1,13 @@
 import { expect, test } from "vitest";
 import { clusterId, REQUEST_MS_MAX } from "../base/index.ts";
-import { type ClusterMap, decodeUsersChange, emptyMap, type UserInfo, type UsersChange } from "../cluster/index.ts";
-import { err, type Reply } from "../command/index.ts";
+import { err, type Reply } from "../execution/commands/index.ts";
+import {
+  type ClusterMap,
+  decodeUsersChange,
+  emptyMap,
+  type UserInfo,
+  type UsersChange,
+} from "../replication/cluster/index.ts";
 import { type ChangeUsers, USER_CHANGES_WAITING_MAX, UserChanges } from "./user-changes.ts";
 
 /** A fake node. The test replies to its proposals and updates its map. */

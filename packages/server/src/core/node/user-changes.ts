@@ -1,4 +1,6 @@
 import { REQUEST_MS_MAX } from "../base/index.ts";
+import type { Env } from "../env/index.ts";
+import { type ErrorReply, err, errorReply, OK, type Reply } from "../execution/commands/index.ts";
 import {
   type CurrentMap,
   encodeUsersChange,
@@ -6,10 +8,8 @@ import {
   type UserInfo,
   usersProblem,
   usersVersion,
-} from "../cluster/index.ts";
-import { type ErrorReply, err, errorReply, OK, type Reply } from "../command/index.ts";
-import type { Env } from "../env/index.ts";
-import type { Request } from "../replica/index.ts";
+} from "../replication/cluster/index.ts";
+import type { Request } from "../replication/replica/index.ts";
 
 /** The maximum number of changes of users that can be queued on one node. */
 export const USER_CHANGES_WAITING_MAX = 64;

@@ -1,10 +1,10 @@
 import { type GroupId, META_GROUP, RateLimitedLog, type Slot } from "../base/index.ts";
-import type { CommandSpec } from "../command/index.ts";
-import { AdmissionControl } from "../gate/index.ts";
-import { LeaderHints, Leadership } from "../leadership/index.ts";
-import type { Replica } from "../replica/index.ts";
-import { Requests } from "../routing/index.ts";
-import { Upgrade } from "../upgrade/index.ts";
+import { AdmissionControl } from "../execution/admission/index.ts";
+import type { CommandSpec } from "../execution/commands/index.ts";
+import { LeaderHints, Leadership } from "../replication/leadership/index.ts";
+import type { Replica } from "../replication/replica/index.ts";
+import { Requests } from "../replication/routing/index.ts";
+import { Upgrade } from "../replication/upgrade/index.ts";
 import { BootstrapBarrier } from "./bootstrap-barrier.ts";
 import { Broadcast } from "./broadcast.ts";
 import { EventLoop } from "./event-loop.ts";

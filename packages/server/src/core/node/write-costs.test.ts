@@ -1,8 +1,8 @@
 import { beforeEach, expect, test } from "vitest";
 import { groupId, latin1, slot, utf8Bytes, VALUE_BYTES_MAX } from "../base/index.ts";
-import { type CommandSpec, commandByName, TransactionEncoder, transactions } from "../command/index.ts";
-import { ADMISSION_LIMITS, LONG_WRITE_TIMES } from "../gate/index.ts";
-import type { Request } from "../replica/index.ts";
+import { ADMISSION_LIMITS, LONG_WRITE_TIMES } from "../execution/admission/index.ts";
+import { type CommandSpec, commandByName, TransactionEncoder, transactions } from "../execution/commands/index.ts";
+import type { Request } from "../replication/replica/index.ts";
 import { GROWN_VALUE_MS, WriteCosts } from "./write-costs.ts";
 
 const MIB = 1024 * 1024;

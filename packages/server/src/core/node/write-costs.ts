@@ -1,4 +1,6 @@
 import { type GroupId, latin1, type Slot, VALUE_BYTES_MAX } from "../base/index.ts";
+import type { Env } from "../env/index.ts";
+import { type AdmissionLimits, LONG_WRITE_TIMES } from "../execution/admission/index.ts";
 import {
   type CommandSpec,
   costsIn,
@@ -7,11 +9,9 @@ import {
   growthOf,
   type TransactionBody,
   workAtMost,
-} from "../command/index.ts";
-import type { Env } from "../env/index.ts";
-import { type AdmissionLimits, LONG_WRITE_TIMES } from "../gate/index.ts";
-import type { StateMachine } from "../machine/index.ts";
-import type { Request } from "../replica/index.ts";
+} from "../execution/commands/index.ts";
+import type { StateMachine } from "../execution/state-machine/index.ts";
+import type { Request } from "../replication/replica/index.ts";
 
 /**
  * For this long after a write that enlarges a value a lot, the value is assumed to have its new length. The local

@@ -2,7 +2,7 @@
 import { assert, ByteWriter, type GroupId, groupId, type Index, type ReplicaId, type Term } from "../base/index.ts";
 import { EventReader, type ExecHeader } from "./events.ts";
 import type { CoreInstance } from "./instance.ts";
-import type { PayloadStore } from "./kept.ts";
+import type { PayloadStore } from "./payload-store.ts";
 import {
   type ConfState,
   type Entry,

@@ -1,7 +1,7 @@
 import { ELECTION_TICKS, GROUP_UNCOMMITTED_BYTES_MAX } from "../base/index.ts";
 import { WasmRaftCore } from "./core.ts";
 import { CoreInstance } from "./instance.ts";
-import { PayloadStore } from "./kept.ts";
+import { PayloadStore } from "./payload-store.ts";
 import type { RaftCore, RaftCoreOptions, RaftImports } from "./types.ts";
 
 const KIB = 1024;

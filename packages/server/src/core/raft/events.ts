@@ -9,7 +9,7 @@ import {
   type Term,
 } from "../base/index.ts";
 import type { CoreOutput } from "./instance.ts";
-import type { PayloadStore } from "./kept.ts";
+import type { PayloadStore } from "./payload-store.ts";
 import type { ConfState, DropReason, Entry, EntryKind, OutMessage, PeerProgress, RaftEvents, Role } from "./types.ts";
 
 const EventKind = {

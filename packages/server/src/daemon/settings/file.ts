@@ -1,7 +1,7 @@
 import { dirname } from "node:path";
 import { type Document, isMap, isScalar, type ParsedNode } from "yaml";
+import { hiddenDifferenceOf } from "../../platform/invisible-characters.ts";
 import { readTextFile } from "../../platform/text-file.ts";
-import { hiddenDifferenceOf } from "../../platform/unseen.ts";
 import { YamlText } from "../yaml-text.ts";
 import { nearest } from "./nearest.ts";
 import { fromText, isValue, resolvePath, type Validated, validate } from "./schema.ts";

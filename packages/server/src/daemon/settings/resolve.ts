@@ -1,5 +1,5 @@
 import { SherdError } from "../../core/base/index.ts";
-import { hiddenDifferenceOf } from "../../platform/unseen.ts";
+import { hiddenDifferenceOf } from "../../platform/invisible-characters.ts";
 import { userPath } from "../../platform/user-path.ts";
 import { PASSWORD_VARIABLE, SIDE_VARIABLES, USER_VARIABLE } from "../credential-variables.ts";
 import { type ConfigFile, readConfigFile, unknownSetting } from "./file.ts";

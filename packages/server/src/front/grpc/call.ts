@@ -1,5 +1,5 @@
-import { errorReply, type Reply } from "../../core/command/index.ts";
-import { SESSION_ERROR } from "../../core/machine/index.ts";
+import { errorReply, type Reply } from "../../core/execution/commands/index.ts";
+import { SESSION_ERROR } from "../../core/execution/state-machine/index.ts";
 import type { InFlightLimit, LimitedCall } from "./inflight.ts";
 import { RETRY_MS } from "./limits.ts";
 

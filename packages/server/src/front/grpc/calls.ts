@@ -1,6 +1,6 @@
 import { type ServerUnaryCall, status } from "@grpc/grpc-js";
-import type { Access, User } from "../../core/access/index.ts";
-import type { CommandSpec, Reply } from "../../core/command/index.ts";
+import type { Access, User } from "../../core/execution/acl/index.ts";
+import type { CommandSpec, Reply } from "../../core/execution/commands/index.ts";
 import type { NodeApi } from "../../core/node/index.ts";
 import { userFor } from "../credentials.ts";
 import { authFailureStatus } from "./auth-failure-status.ts";

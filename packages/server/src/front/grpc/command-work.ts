@@ -1,6 +1,6 @@
 import { randomBytes } from "node:crypto";
-import type { User } from "../../core/access/index.ts";
 import type { GroupId, Slot } from "../../core/base/index.ts";
+import type { User } from "../../core/execution/acl/index.ts";
 import {
   arityFits,
   type CommandSpec,
@@ -9,10 +9,10 @@ import {
   type Reply,
   SLOT_NOT_SERVED,
   wrongArity,
-} from "../../core/command/index.ts";
-import { Dispatcher, USE_HANDLER, withAclRules } from "../../core/dispatch/index.ts";
-import type { CommandOrigin } from "../../core/machine/index.ts";
+} from "../../core/execution/commands/index.ts";
+import type { CommandOrigin } from "../../core/execution/state-machine/index.ts";
 import type { NodeApi, Request } from "../../core/node/index.ts";
+import { Dispatcher, USE_HANDLER, withAclRules } from "../../core/service/dispatch/index.ts";
 import type { Work } from "./call.ts";
 
 /** A command, as a gRPC call requests it. */

@@ -1,5 +1,5 @@
 import { utf8Bytes } from "../../core/base/index.ts";
-import { type CommandSpec, commandByName, findSubcommand } from "../../core/command/index.ts";
+import { type CommandSpec, commandByName, findSubcommand } from "../../core/execution/commands/index.ts";
 
 /** Looks up the Redis command as which a call is executed and checked against ACL rules. */
 function command(name: string, subcommand?: string): CommandSpec {

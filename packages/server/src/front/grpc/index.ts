@@ -1,7 +1,7 @@
 /**
  * grpc: the `sherd.v1` services (`proto/sherd.proto`, implemented in `v1`), the older `KVStore` service
  * (`proto/kvstore.proto`), and the standard health and reflection services. `calls.ts` runs their commands through
- * `core/dispatch`.
+ * `core/service/dispatch`.
  *
  * Invariants
  * - A failed read is never reported as a missing key.

@@ -1,7 +1,7 @@
 import { isUtf8 } from "node:buffer";
 import { type handleUnaryCall, type Server, status } from "@grpc/grpc-js";
 import { EMPTY_BYTES, utf8Bytes } from "../../core/base/index.ts";
-import { type CommandSpec, type ErrorReply, err, errorReply, type Reply } from "../../core/command/index.ts";
+import { type CommandSpec, type ErrorReply, err, errorReply, type Reply } from "../../core/execution/commands/index.ts";
 import { type Calls, resultOf } from "./calls.ts";
 import { DEL, GET, SET } from "./commands.ts";
 import {

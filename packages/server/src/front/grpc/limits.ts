@@ -1,7 +1,7 @@
 /** The limits of the gRPC port. */
 
 import { INPUT_BYTES_MAX, SMALL_SLOT_KEYS, VALUE_BYTES_MAX } from "../../core/base/index.ts";
-import { INPUT_BYTES_FREE } from "../../core/resp/index.ts";
+import { INPUT_BYTES_FREE } from "../../core/execution/resp/index.ts";
 
 const MIB = 1024 * 1024;
 

@@ -2,7 +2,7 @@ import { type ClientHttp2Session, type ClientHttp2Stream, connect } from "node:h
 import { status } from "@grpc/grpc-js";
 import { afterEach, expect, test, vi } from "vitest";
 import { UNFINISHED_CHECK_MS } from "../../core/base/index.ts";
-import { FakeNode } from "../../core/client/testing/fake-node.ts";
+import { FakeNode } from "../../core/service/connection/testing/fake-node.ts";
 import { startGrpc } from "./index.ts";
 import { PARTIAL_BYTES_MAX, RECEIVE_BYTES_MAX } from "./limits.ts";
 import { kvStoreService } from "./service.ts";

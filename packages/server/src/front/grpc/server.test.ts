@@ -10,9 +10,9 @@ import {
 import { loadSync } from "@grpc/proto-loader";
 import { afterEach, expect, test, vi } from "vitest";
 import { KEY_BYTES_MAX, VALUE_BYTES_MAX } from "../../core/base/index.ts";
-import { FakeNode } from "../../core/client/testing/fake-node.ts";
-import { errorReply } from "../../core/command/index.ts";
-import type { Row } from "../../core/store/index.ts";
+import { errorReply } from "../../core/execution/commands/index.ts";
+import { FakeNode } from "../../core/service/connection/testing/fake-node.ts";
+import type { Row } from "../../core/storage/store/index.ts";
 import type { Front } from "../listen.ts";
 import { type CallOptions, type FinishedCall, startGrpc } from "./index.ts";
 

@@ -1,6 +1,6 @@
 import { Client, credentials, type ServiceDefinition, type ServiceError, status } from "@grpc/grpc-js";
 import { afterEach, expect, test, vi } from "vitest";
-import { FakeNode } from "../../core/client/testing/fake-node.ts";
+import { FakeNode } from "../../core/service/connection/testing/fake-node.ts";
 import { startGrpc } from "./index.ts";
 import { loadProto } from "./protos.ts";
 import { kvStoreService } from "./service.ts";

@@ -1,7 +1,7 @@
 import { once } from "node:events";
 import { connect } from "node:net";
 import { afterEach, beforeEach, expect, test } from "vitest";
-import { FakeNode } from "../../core/client/testing/fake-node.ts";
+import { FakeNode } from "../../core/service/connection/testing/fake-node.ts";
 import type { Front } from "../listen.ts";
 import { startHttp } from "./index.ts";
 import { HTTP_CONNECTIONS_MAX } from "./server.ts";

@@ -1,9 +1,9 @@
 import type { IncomingMessage, ServerResponse } from "node:http";
-import type { Access } from "../../core/access/index.ts";
 import { utf8Bytes } from "../../core/base/index.ts";
-import { originalIdOf } from "../../core/cluster/index.ts";
-import { type CommandSpec, commandByName } from "../../core/command/index.ts";
+import type { Access } from "../../core/execution/acl/index.ts";
+import { type CommandSpec, commandByName } from "../../core/execution/commands/index.ts";
 import { type NodeApi, type StatusModel, toNodeStatus } from "../../core/node/index.ts";
+import { originalIdOf } from "../../core/replication/cluster/index.ts";
 import { refusalOf } from "../credentials.ts";
 import type { Front, Listen } from "../listen.ts";
 import { openHttp } from "./open.ts";

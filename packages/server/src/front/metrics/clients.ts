@@ -1,4 +1,4 @@
-import type { CommandStatistic } from "../../core/statistics/index.ts";
+import type { CommandStatistic } from "../../core/service/statistics/index.ts";
 import { type MetricDefinition, metricsUnder } from "./metric.ts";
 import { each, histogramLines, one } from "./samples.ts";
 import type { Scrape } from "./sources.ts";

@@ -1,5 +1,5 @@
-import type { Connections } from "../../core/client/index.ts";
 import type { StatusModel } from "../../core/node/index.ts";
+import type { Connections } from "../../core/service/connection/index.ts";
 import type { CertificateFacts } from "../../platform/tls/index.ts";
 import type { GrpcStatistics } from "../grpc/index.ts";
 

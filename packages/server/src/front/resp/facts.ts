@@ -1,6 +1,6 @@
 import { arch, release, totalmem, type } from "node:os";
 import { performance } from "node:perf_hooks";
-import type { DebugCommand, ServerFacts } from "../../core/admin/index.ts";
+import type { DebugCommand, ServerFacts } from "../../core/service/admin/index.ts";
 import { memoryBytes } from "../../platform/memory.ts";
 import { platformSecrets } from "../../platform/secrets.ts";
 

@@ -3,7 +3,7 @@
  *
  * Invariant: this folder only moves bytes between a socket and its `Connection`.
  *
- * It does not: parse or encode RESP (`core/client` does).
+ * It does not: parse or encode RESP (`core/service/connection` does).
  */
 export { processFacts } from "./facts.ts";
 export { type RespOptions, startResp } from "./server.ts";

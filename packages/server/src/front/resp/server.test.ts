@@ -2,11 +2,11 @@ import { once } from "node:events";
 import { connect, type Socket } from "node:net";
 import { encodeCommand, RespError, RespReplyParser, type RespValue } from "@sherd/client/protocol";
 import { afterEach, expect, test } from "vitest";
-import { CONNECTIONS_MAX } from "../../core/admin/settings/settings.ts";
 import { VALUE_BYTES_MAX } from "../../core/base/index.ts";
-import { Connections } from "../../core/client/index.ts";
-import { CONNECTION_OUTPUT_BYTES_PAUSE } from "../../core/client/requests/reply-queue.ts";
-import { FakeNode, type FakeNodeOptions } from "../../core/client/testing/fake-node.ts";
+import { CONNECTIONS_MAX } from "../../core/service/admin/settings/settings.ts";
+import { Connections } from "../../core/service/connection/index.ts";
+import { CONNECTION_OUTPUT_BYTES_PAUSE } from "../../core/service/connection/requests/reply-queue.ts";
+import { FakeNode, type FakeNodeOptions } from "../../core/service/connection/testing/fake-node.ts";
 import type { Front } from "../listen.ts";
 import { processFacts, startResp } from "./index.ts";
 

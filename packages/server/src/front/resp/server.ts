@@ -1,5 +1,5 @@
 import type { Socket } from "node:net";
-import type { Connection, Connections } from "../../core/client/index.ts";
+import type { Connection, Connections } from "../../core/service/connection/index.ts";
 import { onChunk } from "../../platform/net/index.ts";
 import { LingeringSockets } from "../lingering-close.ts";
 import { CLOSE_GRACE_MS, CLOSE_SERVE_MS, type Front, type Listen, listen, socketServer } from "../listen.ts";

@@ -1,5 +1,5 @@
 import type { Socket } from "node:net";
-import type { ClientSocket } from "../../core/client/index.ts";
+import type { ClientSocket } from "../../core/service/connection/index.ts";
 import { SocketWriter } from "../../platform/net/index.ts";
 import type { ThrottledSocket } from "./input-throttle.ts";
 

@@ -1,8 +1,8 @@
 import { Cluster, Redis } from "ioredis";
 import { createClient, createCluster, WatchError } from "redis";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { Connections } from "../../core/client/index.ts";
-import { FakeNode } from "../../core/client/testing/fake-node.ts";
+import { Connections } from "../../core/service/connection/index.ts";
+import { FakeNode } from "../../core/service/connection/testing/fake-node.ts";
 import type { Front } from "../listen.ts";
 import { processFacts, startResp } from "./index.ts";
 

@@ -8,8 +8,8 @@ import { crc32 } from "node:zlib";
 import { afterAll, beforeAll, expect, test, vi } from "vitest";
 import { groupId, index, replicaId, term } from "../../core/base/index.ts";
 import type { Env } from "../../core/env/index.ts";
-import { type Log, type LogOptions, openLog } from "../../core/log/index.ts";
 import { type Entry, EntryKind } from "../../core/raft/index.ts";
+import { type Log, type LogOptions, openLog } from "../../core/storage/wal/index.ts";
 import { openPlatformDisk } from "./index.ts";
 import { bundle } from "./testing/bundle.ts";
 

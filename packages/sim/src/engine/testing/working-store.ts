@@ -1,6 +1,6 @@
 import { groupId, index, latin1, latin1Bytes, replicaId, SherdError, slot } from "sherd/core/base";
 import type { Engine } from "sherd/core/env";
-import { type Keyspace, openStore, type Pins, RowKind, type Store } from "sherd/core/store";
+import { type Keyspace, openStore, type Pins, RowKind, type Store } from "sherd/core/storage/store";
 import { SimDisk } from "../../disk/index.ts";
 import { SimEnv } from "../../node/env.ts";
 import { SimProcess } from "../../node/process.ts";

@@ -1,10 +1,10 @@
 import type { DurationHistogram, GroupId, Index, Level, NodeId, ReplicaId, Term } from "../../base/index.ts";
-import type { ClusterMap, NodeLevels } from "../../cluster/index.ts";
-import type { LogStats } from "../../log/index.ts";
-import type { KeyspaceStatistics } from "../../machine/index.ts";
+import type { KeyspaceStatistics } from "../../execution/state-machine/index.ts";
 import type { Role } from "../../raft/index.ts";
-import type { RequestCounts } from "../../routing/index.ts";
-import type { StoreStats } from "../../store/index.ts";
+import type { ClusterMap, NodeLevels } from "../../replication/cluster/index.ts";
+import type { RequestCounts } from "../../replication/routing/index.ts";
+import type { StoreStats } from "../../storage/store/index.ts";
+import type { LogStats } from "../../storage/wal/index.ts";
 
 /**
  * The state of a node at one moment. INFO, the metrics and `NodeStatus` are all rendered from this model.

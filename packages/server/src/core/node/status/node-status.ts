@@ -1,5 +1,5 @@
 import type { NodeId } from "../../base/index.ts";
-import type { NodeLevels } from "../../cluster/index.ts";
+import type { NodeLevels } from "../../replication/cluster/index.ts";
 import type { GroupStatus, Problem, ReplicaState, StatusModel } from "./model.ts";
 
 /**

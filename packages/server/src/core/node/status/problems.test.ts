@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { clusterId, groupId, index, LEVEL_NEWEST, nodeId, replicaId, term } from "../../base/index.ts";
-import { type ClusterMap, emptyMap } from "../../cluster/index.ts";
 import { Role } from "../../raft/index.ts";
+import { type ClusterMap, emptyMap } from "../../replication/cluster/index.ts";
 import { idleStatusModel } from "../testing/status-model.ts";
 import type { NodeObservations, ReplicaState } from "./model.ts";
 import { findProblems } from "./problems.ts";

@@ -1,5 +1,5 @@
 import { type GroupId, LEVEL_1, META_GROUP } from "../../base/index.ts";
-import { membersOf, placementsOf } from "../../cluster/index.ts";
+import { membersOf, placementsOf } from "../../replication/cluster/index.ts";
 import type { NodeObservations, Problem, ReplicaState } from "./model.ts";
 
 const MIB = 1024 * 1024;

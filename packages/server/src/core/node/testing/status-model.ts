@@ -1,6 +1,6 @@
 import { DurationHistogram, LEVEL_NEWEST, type NodeId } from "../../base/index.ts";
-import { type ClusterMap, NEW_MARKS } from "../../cluster/index.ts";
-import { KeyspaceStatistics } from "../../machine/index.ts";
+import { KeyspaceStatistics } from "../../execution/state-machine/index.ts";
+import { type ClusterMap, NEW_MARKS } from "../../replication/cluster/index.ts";
 import type { StatusModel } from "../status/model.ts";
 
 /** Returns the status model of a healthy node that has no replicas and has done no work. */

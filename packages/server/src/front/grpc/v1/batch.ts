@@ -1,5 +1,5 @@
 import { status } from "@grpc/grpc-js";
-import { err } from "../../../core/command/index.ts";
+import { err } from "../../../core/execution/commands/index.ts";
 import type { AnyCall, Calls } from "../calls.ts";
 import { BATCH_IN_FLIGHT_MAX, BATCH_VALUES_BYTES_MAX } from "../limits.ts";
 import { type Failure, failureOf } from "./failure.ts";

@@ -1,5 +1,5 @@
 import { status } from "@grpc/grpc-js";
-import { err } from "../../../core/command/index.ts";
+import { err } from "../../../core/execution/commands/index.ts";
 import type { AnyCall, Calls } from "../calls.ts";
 import { InFlightLimit, type LimitedCall } from "../inflight.ts";
 import { BATCH_OPERATIONS_MAX, BATCHES_MAX } from "../limits.ts";

@@ -1,7 +1,7 @@
 import { type handleServerStreamingCall, type Server, type ServiceDefinition, status } from "@grpc/grpc-js";
 import type { GroupId, NodeId } from "../../../core/base/index.ts";
-import type { ClusterMap } from "../../../core/cluster/index.ts";
 import type { NodeApi } from "../../../core/node/index.ts";
+import type { ClusterMap } from "../../../core/replication/cluster/index.ts";
 import type { Calls } from "../calls.ts";
 import { CLUSTER_SHARDS } from "../commands.ts";
 import type { Proto } from "../protos.ts";

@@ -1,7 +1,7 @@
 import { Metadata, type ServiceDefinition, status } from "@grpc/grpc-js";
 import { fromJSON } from "@grpc/proto-loader";
-import type { ErrorReply } from "../../../core/command/index.ts";
-import { SESSION_ERROR } from "../../../core/machine/index.ts";
+import type { ErrorReply } from "../../../core/execution/commands/index.ts";
+import { SESSION_ERROR } from "../../../core/execution/state-machine/index.ts";
 import type { Refusal } from "../calls.ts";
 
 /** The failure of a call, or of an operation in a batch. */

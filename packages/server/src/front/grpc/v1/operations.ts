@@ -6,7 +6,7 @@ import {
   type Reply,
   shardCommandOf,
   unknownCommand,
-} from "../../../core/command/index.ts";
+} from "../../../core/execution/commands/index.ts";
 import type { Command } from "../command-work.ts";
 import { DEL, GET, INCRBY, SET } from "../commands.ts";
 import { type Once, originOf } from "./sessions.ts";

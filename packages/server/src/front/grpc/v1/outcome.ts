@@ -1,5 +1,5 @@
 import { status } from "@grpc/grpc-js";
-import { type ErrorReply, err, type Reply } from "../../../core/command/index.ts";
+import { type ErrorReply, err, type Reply } from "../../../core/execution/commands/index.ts";
 import { type AnyCall, type Calls, type ReplyReceiver, resultOf } from "../calls.ts";
 import { type Failure, failureOf } from "./failure.ts";
 import type { Operation } from "./operations.ts";

@@ -1,13 +1,17 @@
 import { status } from "@grpc/grpc-js";
 import { afterEach, expect, test } from "vitest";
-import { testSecrets } from "../../../core/access/testing/rules.ts";
 import { CLIENT_SESSION_WINDOW } from "../../../core/base/index.ts";
-import { Connections } from "../../../core/client/index.ts";
-import { FakeClient, testFacts } from "../../../core/client/testing/fake-client.ts";
-import { FakeNode } from "../../../core/client/testing/fake-node.ts";
-import { errorReply, type Reply, slotOfKey } from "../../../core/command/index.ts";
-import { CLIENT_SESSION_CLOSE, CLIENT_SESSION_OPEN, decodeSessionNumber } from "../../../core/machine/index.ts";
+import { testSecrets } from "../../../core/execution/acl/testing/rules.ts";
+import { errorReply, type Reply, slotOfKey } from "../../../core/execution/commands/index.ts";
+import {
+  CLIENT_SESSION_CLOSE,
+  CLIENT_SESSION_OPEN,
+  decodeSessionNumber,
+} from "../../../core/execution/state-machine/index.ts";
 import type { Request } from "../../../core/node/index.ts";
+import { Connections } from "../../../core/service/connection/index.ts";
+import { FakeClient, testFacts } from "../../../core/service/connection/testing/fake-client.ts";
+import { FakeNode } from "../../../core/service/connection/testing/fake-node.ts";
 import { startGrpc } from "../index.ts";
 import { SherdClient } from "../testing/sherd-client.ts";
 

@@ -1,14 +1,14 @@
 import { CLIENT_SESSION_WINDOW, type GroupId, type Slot } from "../../../core/base/index.ts";
-import { bulk, type ErrorReply, err, errorReply, OK, type Reply } from "../../../core/command/index.ts";
-import { sendToShards, shardsOf, slotsFor } from "../../../core/keyspace/index.ts";
+import { bulk, type ErrorReply, err, errorReply, OK, type Reply } from "../../../core/execution/commands/index.ts";
 import {
   CLIENT_SESSION_CLOSE,
   CLIENT_SESSION_OPEN,
   type CommandOrigin,
   encodeSessionNumber,
   SESSION_ERROR,
-} from "../../../core/machine/index.ts";
+} from "../../../core/execution/state-machine/index.ts";
 import type { NodeApi } from "../../../core/node/index.ts";
+import { sendToShards, shardsOf, slotsFor } from "../../../core/service/keyspace/index.ts";
 import type { Work } from "../call.ts";
 import { type Command, GRPC_CLIENT } from "../command-work.ts";
 import { drawBase, encodeToken, NUMBER_MAX, Token } from "./session-token.ts";

@@ -1,5 +1,9 @@
 import type { handleUnaryCall, Server, ServerUnaryCall, ServiceDefinition } from "@grpc/grpc-js";
-import { type Reply, closeSession as SESSION_CLOSE, openSession as SESSION_OPEN } from "../../../core/command/index.ts";
+import {
+  type Reply,
+  closeSession as SESSION_CLOSE,
+  openSession as SESSION_OPEN,
+} from "../../../core/execution/commands/index.ts";
 import type { NodeApi } from "../../../core/node/index.ts";
 import type { Calls } from "../calls.ts";
 import type { Proto } from "../protos.ts";

@@ -1,8 +1,8 @@
 import type { ClientReadableStream } from "@grpc/grpc-js";
 import { afterEach, expect, test, vi } from "vitest";
-import { FakeNode, hexId } from "../../../core/client/testing/fake-node.ts";
-import { errorReply } from "../../../core/command/index.ts";
-import { KEY_PAGE } from "../../../core/machine/index.ts";
+import { errorReply } from "../../../core/execution/commands/index.ts";
+import { KEY_PAGE } from "../../../core/execution/state-machine/index.ts";
+import { FakeNode, hexId } from "../../../core/service/connection/testing/fake-node.ts";
 import { startGrpc } from "../index.ts";
 import { SherdClient } from "../testing/sherd-client.ts";
 

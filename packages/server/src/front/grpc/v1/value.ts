@@ -1,5 +1,5 @@
 import { utf8Bytes } from "../../../core/base/index.ts";
-import type { Reply } from "../../../core/command/index.ts";
+import type { Reply } from "../../../core/execution/commands/index.ts";
 
 /** The message `sherd.v1.Value`. A message with no field set means null. */
 export interface Value {

@@ -1,8 +1,8 @@
 import { crc32 } from "node:zlib";
 import { groupId, index, replicaId, term } from "../../../core/base/index.ts";
 import type { Env } from "../../../core/env/index.ts";
-import { openLog } from "../../../core/log/index.ts";
 import { EntryKind } from "../../../core/raft/index.ts";
+import { openLog } from "../../../core/storage/wal/index.ts";
 import { openPlatformDisk } from "../index.ts";
 
 /** The number of appends in flight. With one at a time, each would wait for a sync and the test would be slow. */

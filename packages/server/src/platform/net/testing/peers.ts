@@ -1,15 +1,15 @@
 /** Fixtures for network tests: a handler whose events can be awaited, and peers on real sockets. */
 import { crc32 } from "node:zlib";
 import { bootCounter, clusterId, directoryId, type NodeId, nodeId, TICK_MS } from "../../../core/base/index.ts";
+import type { CloseReason, ConnectionHandler, Env } from "../../../core/env/index.ts";
 import {
   DirectoryLevels,
   emptyMap,
   NEW_MARKS,
   type NodeAddresses,
   type NodeInfo,
-} from "../../../core/cluster/index.ts";
-import type { CloseReason, ConnectionHandler, Env } from "../../../core/env/index.ts";
-import { openPeers, type Peers } from "../../../core/peer/index.ts";
+} from "../../../core/replication/cluster/index.ts";
+import { openPeers, type Peers } from "../../../core/transport/index.ts";
 import type { PlatformNetwork } from "../index.ts";
 
 export const HOST = "127.0.0.1";

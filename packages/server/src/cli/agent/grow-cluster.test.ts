@@ -1,0 +1,46 @@
+import { expect, test } from "vitest";
+import type { AgentAddress } from "../../daemon/agent/index.ts";
+import { FakeAgents } from "../testing/fake-agents.ts";
+import { ClusterCreation } from "./create-cluster.ts";
+import { type GrowRequest, grow } from "./grow-cluster.ts";
+
+const HOSTS = ["10.0.0.1", "10.0.0.2", "10.0.0.3", "10.0.0.4", "10.0.0.5"];
+
+/** Creates five hosts, and a cluster on the first three that also has a node on an unlisted host. */
+async function three(): Promise<{ fakes: FakeAgents; growing: GrowRequest }> {
+  const fakes = new FakeAgents(HOSTS);
+  const machines = fakes.machines.slice(0, 3);
+  await (await ClusterCreation.plan(fakes.request, fakes.creationRequest({ machines }))).create(() => false);
+  const names = ["node-1", "node-2", "node-3", "node-7"];
+  const cluster: GrowRequest["cluster"] = async ({ report: { addresses } }) => ({
+    names,
+    joining: { join: `${addresses.host}:${addresses.peerPort}`, token: "secret" },
+  });
+  return { fakes, growing: { machines: fakes.machines, location: "demo", cluster } };
+}
+
+test("each host without a node gets one with a new name, and a second run changes nothing", async () => {
+  const { fakes, growing } = await three();
+  const added = await grow(fakes.request, growing);
+  expect(added.map(({ machine, report }) => [machine.host, report.name, report.addresses.respPort])).toEqual([
+    ["10.0.0.4", "node-8", 6379],
+    ["10.0.0.5", "node-9", 6379],
+  ]);
+  expect(fakes.states()).toEqual(["ready", "ready", "ready", "ready", "ready"]);
+  expect(await grow(fakes.request, growing)).toEqual([]);
+});
+
+test("a node that an interrupted attempt created is started by the next attempt", async () => {
+  const { fakes, growing } = await three();
+  fakes.started = { state: "refused", problem: "no token" };
+  await expect(grow(fakes.request, growing)).rejects.toThrow("is refused: no token");
+  fakes.started = { state: "ready", begun: true };
+  expect((await grow(fakes.request, growing)).map(({ report }) => report.name)).toEqual(["node-8", "node-9"]);
+  expect(fakes.states()).toEqual(["ready", "ready", "ready", "ready", "ready"]);
+});
+
+test("growing fails if no listed host has a node of the cluster", async () => {
+  const { fakes, growing } = await three();
+  const machines = [fakes.machines[3] as AgentAddress];
+  await expect(grow(fakes.request, { ...growing, machines })).rejects.toThrow("SHERD_MACHINE_NO_NODE");
+});

@@ -1,0 +1,96 @@
+import { fileURLToPath } from "node:url";
+import { SherdError } from "../../core/base/index.ts";
+import { formatAgentAddress, HostAgent, openAgentService } from "../../daemon/agent/index.ts";
+import { cacheMibFor } from "../../daemon/cache-size.ts";
+import { checkHost } from "../../daemon/cluster-file.ts";
+import { isLoopback } from "../../daemon/exposure.ts";
+import { nodeEnvironment, type Resolved, variableName } from "../../daemon/settings/index.ts";
+import { checkSharedSettings } from "../../daemon/shared-settings.ts";
+import { onStopSignals } from "../../daemon/stop-signals.ts";
+import { NodeTls, tlsSettings } from "../../daemon/tls.ts";
+import type { TlsLog } from "../../platform/tls/index.ts";
+import { userPath } from "../../platform/user-path.ts";
+import { EXIT, type ExitCode } from "../exit.ts";
+import { printWarnings } from "../settings.ts";
+
+export interface RunAgentOptions {
+  readonly storage: string;
+  readonly host: string;
+  readonly port: number;
+  readonly stopNodes?: true;
+}
+
+const print = (line: string): void => {
+  process.stdout.write(`${line}\n`);
+};
+/** Prints TLS warnings and errors, and drops informational messages. */
+const tlsLog: TlsLog = (level, message) => {
+  if (level !== "info") print(message);
+};
+
+/** Runs the host agent until it receives a signal or `sherd machine shutdown`. */
+export async function runAgent(options: RunAgentOptions, resolved: Resolved): Promise<ExitCode> {
+  printWarnings(resolved);
+  const { host, port } = options;
+  const { values } = resolved;
+  checkHost(host, "--host", "listen");
+  const { peers } = tlsSettings(values);
+  await checkAgentExposure(host, peers !== undefined || values.insecure === true);
+  const tls = await NodeTls.open({ peers }, tlsLog);
+  const machine = await HostAgent.open({
+    storage: userPath(options.storage),
+    nodeCommand: [process.execPath, fileURLToPath(new URL("../../../bin/sherd.cjs", import.meta.url)), "node"],
+    environment: (nodes, token) => ({
+      // The default comes first, so that an explicit setting overrides it.
+      [variableName("cacheMib")]: String(cacheMibFor(nodes)),
+      ...nodeEnvironment(resolved, process.env),
+      [variableName("joinToken")]: token,
+    }),
+    checkSettings: (newOn) => checkSharedSettings(values, { newOn, warn: print }),
+    print,
+  });
+  try {
+    let end: (asked: boolean) => void = () => {};
+    const ended = new Promise<boolean>((resolve) => {
+      end = resolve;
+    });
+    const service = await openAgentService(machine, {
+      host,
+      port,
+      tls: tls.peers && { identity: tls.peers, clientAuth: "peer" },
+      print,
+      onShutdown: () => end(true),
+    });
+    onStopSignals(
+      process,
+      ["SIGINT", "SIGTERM", "SIGHUP"],
+      () => end(false),
+      () => process.exit(EXIT.error),
+    );
+    print(`Listening on ${formatAgentAddress(service)}; nodes are stored in ${options.storage}.`);
+    await machine.startDesired();
+    const asked = await ended;
+    await service.close();
+    if (!asked && options.stopNodes === true) await machine.stopAll();
+  } finally {
+    await machine.close();
+    tls.close();
+  }
+  print(describeEnd(machine.running));
+  return EXIT.ok;
+}
+
+const describeEnd = (running: number): string =>
+  running === 0
+    ? "Stopped. No node is running."
+    : `Stopped. Nodes still running: ${running}. The next agent on this directory adopts them, and \`sherd machine shutdown\` then stops them too.`;
+
+/**
+ * Throws SHERD_INSECURE if the agent would be reachable from other hosts without node certificates. A client of the
+ * agent can start and stop processes, and certificates are the agent's only form of authentication.
+ */
+async function checkAgentExposure(host: string, safe: boolean): Promise<void> {
+  if (safe || (await isLoopback(host))) return;
+  const detail = `The host agent would listen on ${host}, which other hosts can reach, but has no node certificates (peerTlsCert, peerTlsKey and peerTlsCa, or tlsCa with tlsCert).`;
+  throw new SherdError("SHERD_INSECURE", detail);
+}

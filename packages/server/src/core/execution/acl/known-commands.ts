@@ -1,0 +1,55 @@
+import { allCommands, type CommandSpec, categoriesOf } from "../commands/index.ts";
+
+/**
+ * All ACL categories of Redis, including those without a command in this version, because rules written for Redis use
+ * them.
+ */
+export const categoryNames: readonly string[] = [
+  "keyspace",
+  "read",
+  "write",
+  "set",
+  "sortedset",
+  "list",
+  "hash",
+  "string",
+  "bitmap",
+  "hyperloglog",
+  "geo",
+  "stream",
+  "pubsub",
+  "admin",
+  "fast",
+  "slow",
+  "blocking",
+  "dangerous",
+  "connection",
+  "transaction",
+  "scripting",
+];
+
+const byName: ReadonlyMap<string, readonly CommandSpec[]> = index();
+
+function index(): Map<string, CommandSpec[]> {
+  const found = new Map<string, CommandSpec[]>();
+  const everything: CommandSpec[] = [];
+  for (const name of categoryNames) found.set(`@${name}`, []);
+  for (const command of allCommands) {
+    const subcommands = command.subcommands ?? [];
+    // The name of a container command includes all its subcommands.
+    found.set(command.name, [command, ...subcommands]);
+    for (const subcommand of subcommands) found.set(subcommand.name, [subcommand]);
+    for (const spec of [command, ...subcommands]) {
+      everything.push(spec);
+      for (const category of categoriesOf(spec)) found.get(category)?.push(spec);
+    }
+  }
+  found.set("@all", everything);
+  return found;
+}
+
+/**
+ * Returns the commands that a lower-case rule name selects, such as `get`, `config`, `config|get`, `@read` or `@all`.
+ * Returns undefined for an unknown name.
+ */
+export const commandsOf = (name: string): readonly CommandSpec[] | undefined => byName.get(name);

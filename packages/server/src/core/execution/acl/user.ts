@@ -1,0 +1,107 @@
+import { Glob } from "../../base/index.ts";
+import type { CommandSpec } from "../commands/index.ts";
+import { Rules } from "./rules.ts";
+
+/**
+ * The stored form of a user. Both strings hold raw bytes decoded as latin1, because names and patterns are binary-safe.
+ */
+export interface StoredUser {
+  readonly name: string;
+  /** The rules as ACL LIST shows them after the name, such as `on #<sha256> ~app:* &* -@all +get`. */
+  readonly rules: string;
+}
+
+/** A pattern of keys that a user may access. */
+interface KeyPattern {
+  readonly glob: Glob;
+  readonly read: boolean;
+  readonly write: boolean;
+}
+
+interface ChannelPattern {
+  readonly text: string;
+  readonly glob: Glob;
+}
+
+/** The permissions of a user. Immutable. */
+export interface User {
+  readonly name: string;
+  readonly rules: string;
+  /** True if everything is allowed, so that commands need no check. */
+  readonly unrestricted: boolean;
+  readonly enabled: boolean;
+  /** True if any password, or none, is accepted. */
+  readonly nopass: boolean;
+  /** SHA-256 hashes, in hex. */
+  readonly passwords: readonly string[];
+  readonly commands: ReadonlySet<CommandSpec>;
+  /** Undefined if all keys are allowed. */
+  readonly keys: readonly KeyPattern[] | undefined;
+  /** Undefined if all channels are allowed. */
+  readonly channels: readonly ChannelPattern[] | undefined;
+}
+
+/** The user of connections that have not authenticated. It always exists. */
+export const DEFAULT_USER = "default";
+/** The rules of the default user until they are changed, as in Redis. */
+export const DEFAULT_USER_RULES = "on nopass ~* &* +@all";
+
+/** The rules that replace unparsable ones. They allow nothing. */
+const UNREADABLE_RULES = "off resetchannels -@all";
+
+/** Parses a stored user. Rules that another version wrote and this version cannot parse disable the user. */
+export function readUser({ name, rules }: StoredUser): User {
+  const read = Rules.read(rules) ?? (Rules.read(UNREADABLE_RULES) as Rules);
+  return {
+    name,
+    rules,
+    unrestricted: read.enabled && read.grantsEverything,
+    enabled: read.enabled,
+    nopass: read.nopass,
+    passwords: read.passwords,
+    commands: read.commands(),
+    keys: read.allKeys ? undefined : read.keys.map(({ text, ...may }) => ({ ...may, glob: new Glob(text) })),
+    channels: read.allChannels ? undefined : read.channels.map((text) => ({ text, glob: new Glob(text) })),
+  };
+}
+
+/**
+ * Applies the modifiers of ACL SETUSER to `rules`, which is undefined for a new user. Returns the new rules in
+ * canonical form, or Redis' error message and the index of the invalid modifier. Passwords must already be hashed
+ * (`hashPasswordModifier`).
+ */
+export function changeRules(
+  rules: string | undefined,
+  modifiers: readonly string[],
+): { readonly rules: string } | { readonly problem: string; readonly at: number } {
+  // Never modify unparsable rules: their restrictions would be lost.
+  const changed = rules === undefined ? new Rules() : Rules.read(rules);
+  if (changed === undefined)
+    return { problem: "The user's rules were written by another version: remove the user first", at: 0 };
+  for (const [at, modifier] of modifiers.entries()) {
+    const problem = changed.apply(modifier);
+    if (problem !== undefined) return { problem, at };
+  }
+  return { rules: changed.toString() };
+}
+
+/** The user's rules without passwords, for permission checks that run elsewhere. `readUser` parses them. */
+export const rightsOf = ({ rules }: User): string =>
+  rules
+    .split(" ")
+    .filter((rule) => !rule.startsWith("#") && rule !== "nopass")
+    .join(" ");
+
+/** The data for ACL GETUSER. */
+export function describeUser({ rules }: StoredUser): ReturnType<Rules["describe"]> {
+  return (Rules.read(rules) ?? (Rules.read(UNREADABLE_RULES) as Rules)).describe();
+}
+
+/** Formats a user as a line of ACL LIST or of an ACL file. */
+export const userLine = ({ name, rules }: StoredUser): string => `user ${name} ${rules}`;
+
+/** True if no command can be run without a password. If `list` lacks the default user, that user is unrestricted. */
+export function hasPasswords(list: readonly StoredUser[]): boolean {
+  if (!list.some(({ name }) => name === DEFAULT_USER)) return false;
+  return list.map(readUser).every((user) => !user.enabled || !user.nopass || user.commands.size === 0);
+}

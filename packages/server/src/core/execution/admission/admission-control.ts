@@ -1,0 +1,214 @@
+import { mark } from "../../base/index.ts";
+import { FairQueue, type ScheduledWork } from "./fair-queue.ts";
+import { ForegroundLoad } from "./foreground-load.ts";
+import { ADMISSION_LIMITS, type AdmissionLimits, COOLDOWN_FACTOR, LONG_WORK_MS, TIME_SLICE_MS } from "./limits.ts";
+
+/** Converts estimated cost to time. See the measurements in `limits.ts`. */
+const MS_PER_BYTE = 0.5e-6;
+
+export interface AdmissionDependencies {
+  readonly env: { monotonicMs(): number; requestIteration(): void };
+  readonly store: { readonly memtableBytes: number; flush(done: () => void): void };
+}
+
+/**
+ * Admission control for a node's expensive work: reads, writes, commands that the node handles itself, and key removal.
+ * A request of a few bytes can cause such work, which blocks this node's event loop and, for a write, those of all
+ * replicas.
+ *
+ * - Synchronous work runs in time slices at the end of an event-loop iteration, fairly among clients and in order for
+ *   each client.
+ * - The total cost of writes in flight is limited, and writes that would fill the memtable wait for a flush.
+ * - Long work cannot be preempted, so it is throttled: while there is foreground load, long work is followed by a
+ *   cooldown several times as long, in which no other long work starts.
+ */
+export class AdmissionControl {
+  readonly limits: AdmissionLimits;
+  readonly foregroundLoad: ForegroundLoad = new ForegroundLoad();
+  readonly #deps: AdmissionDependencies;
+  readonly #queue: FairQueue = new FairQueue();
+  /** The work that holds the current time slice, until it calls `run` or `begin`. */
+  #admitted: ScheduledWork | undefined;
+  /** Work that `run` or `begin` has deferred and that is still waiting. */
+  readonly #refused: Set<ScheduledWork> = new Set();
+  /** Time spent on expensive work in this event-loop iteration. */
+  #usedMs = 0;
+  #cooldownUntilMs = 0;
+  /** The total estimated cost of the writes in flight. */
+  #inFlightBytes = 0;
+  #flushing = false;
+  /**
+   * True after a flush. The next write is then admitted unconditionally, even if other writes have refilled the
+   * memtable.
+   */
+  #flushed = false;
+
+  constructor(deps: AdmissionDependencies, limits: AdmissionLimits = ADMISSION_LIMITS) {
+    this.#deps = deps;
+    this.limits = limits;
+  }
+
+  /** True if the client has waiting work. Its later requests must then wait too, to preserve their order. */
+  holds(client: unknown): boolean {
+    return this.#queue.holds(client);
+  }
+
+  /** Queues work for a time slice. Among clients that have received equal service, cheap work runs first. */
+  wait(turn: ScheduledWork, isExpensive: boolean, bytes = 0): void {
+    mark("gate: work waits for its turn");
+    this.#queue.add({ turn, isExpensive, bytes, isLong: bytes >= this.limits.longBytes });
+    // Needed even during an iteration, whose time slices may already be over.
+    this.#deps.env.requestIteration();
+  }
+
+  /**
+   * Runs expensive work now if it is admitted. Otherwise returns undefined, and calls `runTimeSlice` when the caller should
+   * retry.
+   */
+  run<Result>(turn: ScheduledWork, work: () => Result): Result | undefined {
+    if (this.#isAdmitted(turn)) return work();
+    if (this.#queue.current !== undefined || this.#refused.size > 0 || this.#usedMs >= this.limits.iterationMs) {
+      this.#refuse(turn, 0);
+      return undefined;
+    }
+    const beganMs = this.#deps.env.monotonicMs();
+    const result = work();
+    this.#took(beganMs);
+    return result;
+  }
+
+  /**
+   * Admits a write with an estimated cost of `bytes`. If this returns true, the caller must call `end` later. Otherwise
+   * `runTimeSlice` is called when the caller should retry.
+   */
+  begin(turn: ScheduledWork, bytes: number): boolean {
+    if (this.#isAdmitted(turn)) this.#queue.charge(bytes * MS_PER_BYTE);
+    else if (
+      this.#refused.size > 0 ||
+      (bytes >= this.limits.longBytes && this.#isCoolingDown()) ||
+      !this.#hasCapacityFor(bytes)
+    ) {
+      this.#refuse(turn, bytes);
+      return false;
+    }
+    this.#inFlightBytes += bytes;
+    this.#flushed = false;
+    return true;
+  }
+
+  /** Call when an admitted write has finished, whatever its outcome. */
+  end(bytes: number): void {
+    this.#inFlightBytes -= bytes;
+    this.foregroundLoad.expensiveWrites += 1;
+    this.#startCooldown(bytes * MS_PER_BYTE);
+    if (!this.#queue.isEmpty) this.#deps.env.requestIteration();
+  }
+
+  /** Removes matching work from the queue. */
+  remove(which: (turn: ScheduledWork) => boolean): void {
+    this.#queue.remove(which);
+  }
+
+  /**
+   * Call once per event-loop iteration, after all other work. Runs one time slice, and more until the time budget is
+   * used.
+   */
+  runIteration(): void {
+    for (let position = this.#next(); position >= 0; position = this.#next()) {
+      this.#runTimeSlice(position);
+      if (this.#usedMs >= this.limits.iterationMs) break;
+    }
+    this.#usedMs = 0;
+    this.#queue.forget();
+    // Work that waits for a cooldown or for write capacity runs in a later iteration, at the latest after the next
+    // tick.
+    if (this.#next() >= 0) this.#deps.env.requestIteration();
+  }
+
+  #isAdmitted(turn: ScheduledWork): boolean {
+    const admitted = this.#admitted === turn;
+    if (admitted) this.#admitted = undefined;
+    return admitted;
+  }
+
+  #refuse(turn: ScheduledWork, bytes: number): void {
+    if (this.#refused.has(turn)) return;
+    this.#refused.add(turn);
+    this.wait(turn, bytes > 0, bytes);
+  }
+
+  /** Returns the queue position of the next client to run, or -1 if none may start now. */
+  #next(): number {
+    if (this.#queue.isEmpty) return -1;
+    const isCoolingDown = this.#isCoolingDown();
+    let isFull = false;
+    return this.#queue.find(({ bytes, isLong }) => {
+      if (isLong && isCoolingDown) return false;
+      // Smaller writes must not overtake a write that does not fit, or a large write would starve.
+      if (bytes > 0) isFull ||= !this.#hasCapacityFor(bytes);
+      return bytes === 0 || !isFull;
+    });
+  }
+
+  #runTimeSlice(position: number): void {
+    const client = this.#queue.begin(position);
+    const beganMs = this.#deps.env.monotonicMs();
+    let tookMs = 0;
+    let continues = false;
+    do {
+      const waiting = client.waiting.shift();
+      if (waiting === undefined) break;
+      this.#refused.delete(waiting.turn);
+      this.#admitted = waiting.turn;
+      const isOver = waiting.turn.runTimeSlice(
+        this.#isCoolingDown() ? this.limits.longBytes : Number.POSITIVE_INFINITY,
+      );
+      this.#admitted = undefined;
+      tookMs = this.#deps.env.monotonicMs() - beganMs;
+      if (isOver) continue;
+      waiting.isLong = true;
+      client.waiting.unshift(waiting);
+      continues = true;
+      break;
+    } while (tookMs < TIME_SLICE_MS && client.waiting[0]?.isExpensive === false);
+    this.#took(beganMs);
+    this.#queue.end(tookMs, continues);
+  }
+
+  #took(beganMs: number): void {
+    const tookMs = this.#deps.env.monotonicMs() - beganMs;
+    this.#usedMs += tookMs;
+    this.#startCooldown(tookMs);
+  }
+
+  #startCooldown(tookMs: number): void {
+    if (tookMs < LONG_WORK_MS) return;
+    const cooldownMs = Math.min(tookMs * COOLDOWN_FACTOR, this.limits.cooldownMsMax);
+    this.#cooldownUntilMs = Math.max(this.#cooldownUntilMs, this.#deps.env.monotonicMs() + cooldownMs);
+  }
+
+  #isCoolingDown(): boolean {
+    const nowMs = this.#deps.env.monotonicMs();
+    return nowMs < this.#cooldownUntilMs && this.foregroundLoad.isActive(nowMs);
+  }
+
+  /** True if a write of this cost fits now. Starts a flush if the memtable is what prevents it. */
+  #hasCapacityFor(bytes: number): boolean {
+    const { env, store } = this.#deps;
+    if (this.#inFlightBytes > 0 && this.#inFlightBytes + bytes > this.limits.writesBytesMax) return false;
+    if (this.#flushing) return false;
+    if (this.#flushed || store.memtableBytes < this.limits.memtableBytesMax) return true;
+    const beganMs = env.monotonicMs();
+    if (!this.foregroundLoad.isActive(beganMs)) return true;
+    mark("gate: writes wait for a flush");
+    this.#flushing = true;
+    store.flush(() => {
+      this.#flushing = false;
+      this.#flushed = true;
+      // The flush also delayed the shared write-ahead log, so it counts as long work.
+      this.#startCooldown(env.monotonicMs() - beganMs);
+      env.requestIteration();
+    });
+    return this.#flushed;
+  }
+}

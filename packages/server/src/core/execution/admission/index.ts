@@ -1,0 +1,16 @@
+/**
+ * Admission control for a node's expensive work, whatever its source.
+ *
+ * Invariants
+ * - Cost is either charged where rows are accessed (`CommandContext`) or measured as elapsed time. A command need not
+ *   declare its cost in advance, except for how much a write can grow values.
+ * - The work of one client runs in order. Among clients, the one that has received the least service runs next.
+ * - No queued work starves.
+ *
+ * It does not: know about commands, rows or connections.
+ */
+
+export { AdmissionControl, type AdmissionDependencies } from "./admission-control.ts";
+export type { ScheduledWork } from "./fair-queue.ts";
+export { ForegroundLoad } from "./foreground-load.ts";
+export * from "./limits.ts";

@@ -1,0 +1,195 @@
+import { EMPTY_BYTES, type Slot } from "../../base/index.ts";
+import {
+  type FieldType,
+  fit,
+  fitNarrow,
+  NARROW_BITS_MAX,
+  type Overflow,
+  readField,
+  readNarrow,
+  writeField,
+  writeNarrow,
+} from "./bitfield-value.ts";
+import { BIT_OFFSET_OUT_OF_RANGE, parseBitOffset } from "./bitmap.ts";
+import { RETURNS_VIEW } from "./costs.ts";
+import { defineCommands } from "./define.ts";
+import { err, NOT_AN_INTEGER, SYNTAX_ERROR } from "./errors.ts";
+import { exact, parseShortInteger, parseWhole } from "./integer-text.ts";
+import { isWord, word } from "./keywords.ts";
+import { integer } from "./replies.ts";
+import { growsTooLong, isString, putChanged, toChange, WRONG_TYPE } from "./string-row.ts";
+import { type CommandContext, type CommandSpec, NIL, NOT_RESIDENT, ONE_KEY, type Reply } from "./types.ts";
+
+const INVALID_TYPE = err(
+  "Invalid bitfield type. Use something like i16 u8. Note that u64 is not supported but i64 is.",
+);
+const INVALID_OVERFLOW = err("Invalid OVERFLOW type specified");
+const ONLY_GET = err("BITFIELD_RO only supports the GET subcommand");
+
+const HASH = 0x23;
+const SMALL_I = 0x69;
+const SMALL_U = 0x75;
+
+type Kind = "get" | "set" | "incrby";
+
+interface Operation {
+  readonly kind: Kind;
+  readonly type: FieldType;
+  readonly offset: number;
+  /** The operand of SET or INCRBY. */
+  readonly value: number | bigint;
+  readonly overflow: Overflow;
+}
+
+function kindOf(name: Uint8Array): Kind | undefined {
+  if (isWord(name, "get")) return "get";
+  if (isWord(name, "set")) return "set";
+  return isWord(name, "incrby") ? "incrby" : undefined;
+}
+
+function typeOf(text: Uint8Array): FieldType | undefined {
+  const signed = text[0] === SMALL_I;
+  if (!signed && text[0] !== SMALL_U) return undefined;
+  const bits = parseShortInteger(text, 1);
+  return bits >= 1 && bits <= (signed ? 64 : 63) ? { signed, bits } : undefined;
+}
+
+/** Parses an offset in bits or, after `#`, in multiples of the field's width. */
+const offsetOf = (text: Uint8Array, { bits }: FieldType): number | undefined =>
+  text[0] === HASH ? parseBitOffset(text, bits, 1) : parseBitOffset(text);
+
+/** Parses the operations that follow the key, or returns an error. */
+function operationsOf(args: readonly Uint8Array[]): Operation[] | Reply {
+  const operations: Operation[] = [];
+  let overflow: Overflow = "wrap";
+  let at = 1;
+  while (at < args.length) {
+    const name = args[at] as Uint8Array;
+    const remaining = args.length - at - 1;
+    if (remaining >= 1 && isWord(name, "overflow")) {
+      const mode = word(args[at + 1] as Uint8Array);
+      if (mode !== "wrap" && mode !== "sat" && mode !== "fail") return INVALID_OVERFLOW;
+      overflow = mode;
+      at += 2;
+      continue;
+    }
+    const kind = kindOf(name);
+    if (kind === undefined || remaining < (kind === "get" ? 2 : 3)) return SYNTAX_ERROR;
+    const type = typeOf(args[at + 1] as Uint8Array);
+    if (type === undefined) return INVALID_TYPE;
+    const offset = offsetOf(args[at + 2] as Uint8Array, type);
+    if (offset === undefined) return BIT_OFFSET_OUT_OF_RANGE;
+    const value = kind === "get" ? 0 : parseWhole(args[at + 3] as Uint8Array);
+    if (value === undefined) return NOT_AN_INTEGER;
+    operations.push({ kind, type, offset, value, overflow });
+    at += kind === "get" ? 3 : 4;
+  }
+  return operations;
+}
+
+/** Returns the length that the string needs for all writes, or 0 if there are no writes. */
+function bytesWritten(operations: readonly Operation[]): number {
+  let bytes = 0;
+  for (const { kind, offset, type } of operations) {
+    if (kind !== "get") bytes = Math.max(bytes, ((offset + type.bits - 1) >> 3) + 1);
+  }
+  return bytes;
+}
+
+/** Works like `bytesWritten`, but takes the command's arguments. */
+export function bytesSetBy(args: readonly Uint8Array[]): number {
+  const operations = operationsOf(args);
+  return Array.isArray(operations) ? bytesWritten(operations) : 0;
+}
+
+/**
+ * Executes one operation. As in Redis, GET and SET return the old value, INCRBY returns the new one, and an overflow in
+ * FAIL mode returns null.
+ */
+function execute(bytes: Uint8Array, operation: Operation): Reply {
+  const { kind, type, offset, value, overflow } = operation;
+  // SET treats a negative value for an unsigned field as a very large one.
+  const isHuge = kind === "set" && !type.signed && value < 0;
+  if (type.bits <= NARROW_BITS_MAX && typeof value === "number" && !isHuge)
+    return executeNarrow(bytes, operation, value);
+  const before = readField(bytes, offset, type);
+  if (kind === "get") return { type: "integer", value: exact(before) };
+  const wide = BigInt(value);
+  const after = fit(kind === "set" ? (isHuge ? BigInt.asUintN(64, wide) : wide) : before + wide, type, overflow);
+  if (after === undefined) return NIL;
+  writeField(bytes, offset, type.bits, after);
+  return { type: "integer", value: exact(kind === "set" ? before : after) };
+}
+
+/** The fast path of `execute`, which uses plain numbers instead of bigints. */
+function executeNarrow(bytes: Uint8Array, { kind, type, offset, overflow }: Operation, value: number): Reply {
+  const before = readNarrow(bytes, offset, type);
+  if (kind === "get") return integer(before);
+  const after = fitNarrow(kind === "set" ? value : before + value, type, overflow);
+  if (after === undefined) return NIL;
+  writeNarrow(bytes, offset, type.bits, after);
+  return integer(kind === "set" ? before : after);
+}
+
+function run(context: CommandContext, slot: Slot, args: readonly Uint8Array[]): Reply | typeof NOT_RESIDENT {
+  const key = args[0] as Uint8Array;
+  const row = context.get(slot, key, true);
+  if (row === undefined) return NOT_RESIDENT;
+  if (!isString(row)) return WRONG_TYPE;
+  const operations = operationsOf(args);
+  if (!Array.isArray(operations)) return operations as Reply;
+  const before = row === null ? EMPTY_BYTES : row.payload;
+  const written = bytesWritten(operations);
+  if (written === 0) return { type: "array", items: operations.map((one) => execute(before, one)) };
+  const payload = toChange(context, row, Math.max(before.length, written));
+  const items = operations.map((one) => execute(payload, one));
+  putChanged(context, slot, key, row, payload);
+  return { type: "array", items };
+}
+
+function check(args: readonly Uint8Array[], readonly: boolean): Reply | undefined {
+  const operations = operationsOf(args);
+  if (!Array.isArray(operations)) return operations as Reply;
+  const written = bytesWritten(operations);
+  return readonly && written > 0 ? ONLY_GET : growsTooLong(written);
+}
+
+/** Commands on integers of arbitrary width inside a string. */
+export const bitfieldCommands: readonly CommandSpec[] = defineCommands("bitmap", [
+  {
+    name: "bitfield",
+    syntax:
+      "BITFIELD key [GET encoding offset | SET encoding offset value | INCRBY encoding offset increment | OVERFLOW " +
+      "<WRAP | SAT | FAIL> ...]",
+    summary: "Reads and changes integers of 1 to 64 bits inside a string.",
+    since: "3.2.0",
+    complexity: "O(N) for a result of N bytes",
+    opcode: 30,
+    level: 1,
+    arity: -2,
+    flags: ["write", "denyoom"],
+    keys: ONE_KEY,
+    keyUses: ["RW access update variable_flags"],
+    replies: ["array"],
+    cost: { growth: bytesSetBy },
+    check: (args) => check(args, false),
+    run,
+  },
+  {
+    name: "bitfield_ro",
+    syntax: "BITFIELD_RO key [GET encoding offset ...]",
+    summary: "Reads integers of 1 to 64 bits inside a string.",
+    since: "6.0.0",
+    complexity: "O(N) for N operations",
+    opcode: 31,
+    level: 1,
+    arity: -2,
+    flags: ["readonly", "fast"],
+    keys: ONE_KEY,
+    keyUses: ["RO access"],
+    replies: ["array"],
+    cost: RETURNS_VIEW,
+    check: (args) => check(args, true),
+    run,
+  },
+]);

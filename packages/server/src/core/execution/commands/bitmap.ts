@@ -1,0 +1,226 @@
+import { BITOP_BYTES_MAX, EMPTY_BYTES, type Slot, VALUE_BYTES_MAX } from "../../base/index.ts";
+import { RETURNS_VIEW } from "./costs.ts";
+import { defineCommands } from "./define.ts";
+import { err, SYNTAX_ERROR } from "./errors.ts";
+import { parseInt64, parseShortInteger } from "./integer-text.ts";
+import { word } from "./keywords.ts";
+import { integer } from "./replies.ts";
+import { isString, putChanged, putString, toChange, WRONG_TYPE } from "./string-row.ts";
+import { type CommandContext, type CommandSpec, NOT_RESIDENT, ONE, ONE_KEY, type Reply, ZERO } from "./types.ts";
+
+type Answer = Reply | typeof NOT_RESIDENT;
+
+export const BIT_OFFSET_OUT_OF_RANGE: Reply = err("bit offset is not an integer or out of range");
+const NOT_A_BIT = err("bit is not an integer or out of range");
+const NOT_OF_ONE = err("BITOP NOT must be called with a single source key.");
+const SOURCES_TOO_LONG = err(`the sources of BITOP are more than ${BITOP_BYTES_MAX} bytes together`);
+
+/**
+ * Parses a bit offset that starts at index `begin` of the text. Bit 0 is the most significant bit of the first byte.
+ * Returns undefined if the offset is invalid or beyond the maximum length of a string.
+ */
+export function parseBitOffset(text: Uint8Array, unitBits = 1, begin = 0): number | undefined {
+  // A number with more than 15 digits is out of range anyway.
+  const bit = parseShortInteger(text, begin) * unitBits;
+  return bit >= 0 && bit < VALUE_BYTES_MAX * 8 ? bit : undefined;
+}
+
+const bitAt = (bytes: Uint8Array, offset: number): number => ((bytes[offset >> 3] ?? 0) >> (7 - (offset & 7))) & 1;
+
+/** Returns undefined unless the text is 0 or 1. */
+export function parseBit(text: Uint8Array): 0 | 1 | undefined {
+  const value = parseInt64(text);
+  return value === 0n ? 0 : value === 1n ? 1 : undefined;
+}
+
+function setBit(context: CommandContext, slot: Slot, args: readonly Uint8Array[]): Answer {
+  const key = args[0] as Uint8Array;
+  const row = context.get(slot, key, true);
+  if (row === undefined) return NOT_RESIDENT;
+  if (!isString(row)) return WRONG_TYPE;
+  const offset = parseBitOffset(args[1] as Uint8Array);
+  if (offset === undefined) return BIT_OFFSET_OUT_OF_RANGE;
+  const bit = parseBit(args[2] as Uint8Array);
+  const before = row === null ? EMPTY_BYTES : row.payload;
+  const was = bitAt(before, offset);
+  const at = offset >> 3;
+  // An unchanged string need not be copied.
+  if (bit !== was || at >= before.length) {
+    const payload = toChange(context, row, Math.max(before.length, at + 1));
+    const mask = 0x80 >> (offset & 7);
+    payload[at] = bit === 1 ? (payload[at] as number) | mask : (payload[at] as number) & ~mask;
+    putChanged(context, slot, key, row, payload);
+  }
+  return was === 1 ? ONE : ZERO;
+}
+
+/** A BITOP operation. `words` processes 32 bits at a time, unrolled four times, and `byte` processes the remainder. */
+interface Operation {
+  /** Both arrays have the same length, which is a multiple of four. */
+  words(into: Int32Array, source: Int32Array): void;
+  byte(into: number, source: number): number;
+}
+
+const OPERATIONS: Readonly<Record<string, Operation>> = {
+  and: {
+    words(into, source) {
+      for (let i = 0; i < source.length; i += 4) {
+        into[i] = (into[i] as number) & (source[i] as number);
+        into[i + 1] = (into[i + 1] as number) & (source[i + 1] as number);
+        into[i + 2] = (into[i + 2] as number) & (source[i + 2] as number);
+        into[i + 3] = (into[i + 3] as number) & (source[i + 3] as number);
+      }
+    },
+    byte: (into, source) => into & source,
+  },
+  or: {
+    words(into, source) {
+      for (let i = 0; i < source.length; i += 4) {
+        into[i] = (into[i] as number) | (source[i] as number);
+        into[i + 1] = (into[i + 1] as number) | (source[i + 1] as number);
+        into[i + 2] = (into[i + 2] as number) | (source[i + 2] as number);
+        into[i + 3] = (into[i + 3] as number) | (source[i + 3] as number);
+      }
+    },
+    byte: (into, source) => into | source,
+  },
+  xor: {
+    words(into, source) {
+      for (let i = 0; i < source.length; i += 4) {
+        into[i] = (into[i] as number) ^ (source[i] as number);
+        into[i + 1] = (into[i + 1] as number) ^ (source[i + 1] as number);
+        into[i + 2] = (into[i + 2] as number) ^ (source[i + 2] as number);
+        into[i + 3] = (into[i + 3] as number) ^ (source[i + 3] as number);
+      }
+    },
+    byte: (into, source) => into ^ source,
+  },
+  not: {
+    words(into, source) {
+      for (let i = 0; i < source.length; i += 1) into[i] = ~(source[i] as number);
+    },
+    byte: (_into, source) => ~source,
+  },
+};
+const { and: AND, not: NOT } = OPERATIONS;
+
+/** Combines `source`, padded with zeros, into `into`. `into` must have a buffer of its own and be at least as long. */
+function apply(operation: Operation, into: Uint8Array, source: Uint8Array): void {
+  const words = (source.length >> 4) * 4;
+  const aligned = source.byteOffset % 4 === 0 ? source : source.slice();
+  operation.words(
+    new Int32Array(into.buffer, into.byteOffset, words),
+    new Int32Array(aligned.buffer, aligned.byteOffset, words),
+  );
+  for (let at = words * 4; at < source.length; at += 1) {
+    into[at] = operation.byte(into[at] as number, source[at] as number);
+  }
+  if (operation === AND) into.fill(0, source.length);
+}
+
+const operationOf = (name: Uint8Array): Operation | undefined =>
+  Object.hasOwn(OPERATIONS, word(name)) ? OPERATIONS[word(name)] : undefined;
+
+function checkOperation(args: readonly Uint8Array[]): Reply | undefined {
+  const operation = operationOf(args[0] as Uint8Array);
+  if (operation === undefined) return SYNTAX_ERROR;
+  return operation === NOT && args.length !== 3 ? NOT_OF_ONE : undefined;
+}
+
+function combine(context: CommandContext, slot: Slot, args: readonly Uint8Array[]): Answer {
+  const operation = operationOf(args[0] as Uint8Array);
+  if (operation === undefined) return SYNTAX_ERROR;
+  const key = args[1] as Uint8Array;
+  let resident = context.head(slot, key) !== undefined;
+  const sources: Uint8Array[] = [];
+  let sum = 0;
+  let longest = 0;
+  for (let i = 2; i < args.length; i += 1) {
+    const row = context.get(slot, args[i] as Uint8Array);
+    if (row === undefined) resident = false;
+    // After a missing row, only collect further misses: that row might have decided which error is returned.
+    if (row === undefined || !resident) continue;
+    if (!isString(row)) return WRONG_TYPE;
+    const source = row === null ? EMPTY_BYTES : row.payload;
+    sources.push(source);
+    sum += source.length;
+    if (sum > BITOP_BYTES_MAX) return SOURCES_TOO_LONG;
+    longest = Math.max(longest, source.length);
+  }
+  if (!resident || !context.charge(sum)) return NOT_RESIDENT;
+  if (longest === 0) {
+    context.delete(slot, key);
+    return ZERO;
+  }
+  const payload = new Uint8Array(longest);
+  payload.set(sources[0] as Uint8Array);
+  if (operation === NOT) apply(operation, payload, payload);
+  for (let i = 1; i < sources.length; i += 1) apply(operation, payload, sources[i] as Uint8Array);
+  putString(context, slot, key, payload, 0);
+  return integer(longest);
+}
+
+/** Commands on the bits of a string. Each write creates a new string, so its cost is proportional to the length. */
+export const bitmapCommands: readonly CommandSpec[] = defineCommands("bitmap", [
+  {
+    name: "setbit",
+    syntax: "SETBIT key offset value",
+    summary: "Sets or clears one bit, padding the string with zero bytes if needed, and returns the previous bit.",
+    since: "2.2.0",
+    complexity: "O(N) for a result of N bytes",
+    opcode: 25,
+    level: 1,
+    arity: 4,
+    flags: ["write", "denyoom"],
+    keys: ONE_KEY,
+    keyUses: ["RW access update"],
+    replies: ["integer"],
+    cost: { growth: (args) => (parseBitOffset(args[1] as Uint8Array) ?? 0) >> 3 },
+    check(args) {
+      if (parseBitOffset(args[1] as Uint8Array) === undefined) return BIT_OFFSET_OUT_OF_RANGE;
+      return parseBit(args[2] as Uint8Array) === undefined ? NOT_A_BIT : undefined;
+    },
+    run: setBit,
+  },
+  {
+    name: "getbit",
+    syntax: "GETBIT key offset",
+    summary: "Returns one bit of a string. Bits past the end of the string are 0.",
+    since: "2.2.0",
+    complexity: "O(1)",
+    opcode: 26,
+    level: 1,
+    arity: 3,
+    flags: ["readonly", "fast"],
+    keys: ONE_KEY,
+    keyUses: ["RO access"],
+    replies: ["integer"],
+    cost: RETURNS_VIEW,
+    check: (args) => (parseBitOffset(args[1] as Uint8Array) === undefined ? BIT_OFFSET_OUT_OF_RANGE : undefined),
+    run(context, slot, args) {
+      const row = context.get(slot, args[0] as Uint8Array);
+      if (row === undefined) return NOT_RESIDENT;
+      if (!isString(row)) return WRONG_TYPE;
+      const offset = parseBitOffset(args[1] as Uint8Array);
+      if (offset === undefined) return BIT_OFFSET_OUT_OF_RANGE;
+      return row !== null && bitAt(row.payload, offset) === 1 ? ONE : ZERO;
+    },
+  },
+  {
+    name: "bitop",
+    syntax: "BITOP <AND | OR | XOR | NOT> destination key [key ...]",
+    summary: "Stores the result of a bitwise operation on strings and returns its length in bytes.",
+    since: "2.6.0",
+    complexity: "O(N) for N bytes in all strings",
+    opcode: 29,
+    level: 1,
+    arity: -4,
+    flags: ["write", "denyoom"],
+    keys: { first: 2, last: -1, step: 1 },
+    keyUses: ["OW update", "RO access"],
+    replies: ["integer"],
+    cost: { values: { first: 3, last: -1, step: 1 } },
+    check: checkOperation,
+    run: combine,
+  },
+]);

@@ -1,0 +1,292 @@
+import { LEVEL_3, REPLY_BYTES_MAX, type Slot, VALUE_BYTES_MAX } from "../../../base/index.ts";
+import {
+  FIRST_EXCLUSIVE_PAGE,
+  hashMember,
+  hasLegacyId,
+  missPage,
+  PageMissing,
+  type Saved,
+  type Shape,
+  type Tree,
+  TreeValue,
+} from "../../../storage/btree/index.ts";
+import { newRow, type Row, type RowKind } from "../../../storage/store/index.ts";
+import { err } from "../errors.ts";
+import { replyBytes } from "../replies.ts";
+import { slotFor } from "../slots.ts";
+import { WRONG_TYPE } from "../string-row.ts";
+import { type CommandContext, type CommandSpec, NOT_RESIDENT, type Reply } from "../types.ts";
+import { checkRoots, withExclusiveId } from "./exclusive-id.ts";
+
+export type HandlerResult = Reply | typeof NOT_RESIDENT;
+type Run = NonNullable<CommandSpec["run"]>;
+
+/** Thrown to abort a command without effect. The command returns `reply`. */
+export class ReplyError extends Error {
+  override readonly name = "ReplyError";
+  readonly reply: Reply;
+
+  constructor(reply: Reply) {
+    super("the command was aborted with an error reply");
+    this.reply = reply;
+  }
+}
+
+/** Turns a parser that throws `ReplyError` into a `CommandSpec.check`, which returns the error reply. */
+export const toCheck =
+  (parse: (args: readonly Uint8Array[]) => unknown): NonNullable<CommandSpec["check"]> =>
+  (args) => {
+    try {
+      parse(args);
+      return undefined;
+    } catch (error) {
+      if (error instanceof ReplyError) return error.reply;
+      throw error;
+    }
+  };
+
+/**
+ * Wraps a handler so that it can abort at any point before its first effect. `PageMissing` becomes NOT_RESIDENT, and a
+ * `ReplyError` becomes its reply.
+ */
+export const abortable =
+  (run: (context: CommandContext, slot: Slot, args: readonly Uint8Array[]) => HandlerResult): Run =>
+  (context, slot, args) => {
+    try {
+      return run(context, slot, args);
+    } catch (error) {
+      if (error instanceof PageMissing) return NOT_RESIDENT;
+      if (error instanceof ReplyError) return error.reply;
+      throw error;
+    }
+  };
+
+/** The storage layout of a collection type. */
+export interface CollectionType {
+  readonly kind: RowKind;
+  readonly shapes: readonly Shape[];
+  /** True if the key continues to exist when its last element is removed, as a stream does. */
+  readonly persistsWhenEmpty?: boolean;
+}
+
+const TOO_LONG = err(`a member and its value are at most ${VALUE_BYTES_MAX} bytes long together`);
+
+/** Rejects an element that exceeds the maximum size. */
+export function checkElementSize(member: Uint8Array, value: Uint8Array): void {
+  if (member.length + value.length > VALUE_BYTES_MAX) throw new ReplyError(TOO_LONG);
+}
+
+const NO_VALUES: readonly Collection[] = [];
+const hashed = new Uint8Array(6);
+
+/**
+ * The slow path: a collection opened for arbitrary changes by one command. Changes are buffered until `save`.
+ * `InPlaceEditor` is the fast path.
+ */
+export class Collection {
+  readonly context: CommandContext;
+  readonly slot: Slot;
+  readonly key: Uint8Array;
+  readonly type: CollectionType;
+  readonly row: Row | null;
+  readonly stored: TreeValue;
+  /** The collection's first tree, whose element count is the size of the collection. */
+  readonly tree: Tree;
+
+  constructor(context: CommandContext, given: Slot, key: Uint8Array, type: CollectionType, row: Row | null) {
+    this.context = context;
+    const slot = slotFor(given, key);
+    this.slot = slot;
+    this.key = key;
+    this.type = type;
+    this.row = row;
+    this.stored = new TreeValue(type.shapes, row === null ? undefined : row.payload, context.values, slot);
+    this.tree = this.stored.tree(0);
+    if (row !== null && context.level >= LEVEL_3 && hasLegacyId(row.payload)) {
+      checkRoots(this, row.payload, type.shapes);
+      this.stored.pages.next = Math.max(this.stored.pages.next, FIRST_EXCLUSIVE_PAGE);
+    }
+  }
+
+  /** Returns the hash by which a member is ordered. The result is valid until the next call. */
+  hash(member: Uint8Array): Uint8Array {
+    hashMember(member, hashed, this.context.values.seeds);
+    return hashed;
+  }
+
+  /** Moves the cursor of a tree in hash order to a member. Returns false if the member does not exist. */
+  seek(member: Uint8Array, tree: Tree = this.tree): boolean {
+    return tree.seek(this.hash(member), member);
+  }
+
+  /** Seeks a member only so that the pages on its path are fetched. See `eachMember`. */
+  prefetch(member: Uint8Array, tree: Tree): void {
+    this.seek(member, tree);
+  }
+
+  /** Inserts a member. Call it after a `seek` that did not find the member. */
+  insert(member: Uint8Array, value: Uint8Array, tree: Tree = this.tree): void {
+    checkElementSize(member, value);
+    tree.insert(this.hash(member), member, value);
+  }
+
+  /** Writes the buffered changes, under the same rules as `saveAll`. */
+  save(expiresAtMs?: number): void {
+    const saved = savedOf(this);
+    chargeForWrite(this, writtenBytes(saved));
+    write(this, checkedForLevel(this, saved, NO_VALUES), expiresAtMs);
+  }
+}
+
+/** Returns the key's row, or null if the key does not exist. Throws if the row is not in memory or has another type. */
+export function rowOf(context: CommandContext, slot: Slot, key: Uint8Array, { kind }: CollectionType): Row | null {
+  const row = context.get(slot, key);
+  if (row === undefined) missPage();
+  if (row !== null && row.kind !== kind) throw new ReplyError(WRONG_TYPE);
+  return row;
+}
+
+/** Opens the collection at a key, or an empty one if the key does not exist. */
+export const openCollection = (
+  context: CommandContext,
+  slot: Slot,
+  key: Uint8Array,
+  type: CollectionType,
+): Collection => new Collection(context, slot, key, type, rowOf(context, slot, key, type));
+
+/** Opens the collection at a key, or returns undefined if the key does not exist. */
+export function findCollection(
+  context: CommandContext,
+  slot: Slot,
+  key: Uint8Array,
+  type: CollectionType,
+): Collection | undefined {
+  const row = rowOf(context, slot, key, type);
+  return row === null ? undefined : new Collection(context, slot, key, type, row);
+}
+
+/**
+ * Writes the buffered changes of several collections, all or none. This must be the command's first effect and its last
+ * possible failure, so the caller must already have read every row and page that it needs.
+ */
+export function saveAll(values: readonly Collection[], expiresAtMs?: number): void {
+  const saved = values.map((value) => {
+    const one = savedOf(value);
+    return one === undefined ? undefined : { ...one, payload: one.payload.slice() };
+  });
+  let bytes = 0;
+  for (const one of saved) bytes += writtenBytes(one);
+  chargeForWrite(values[0], bytes);
+  const ready = values.map((value, at) => checkedForLevel(value, saved[at], values.slice(0, at)));
+  for (const [at, value] of values.entries()) write(value, ready[at], expiresAtMs);
+}
+
+/** Page numbers have 32 bits and are never reused. */
+const PAGE_NUMBER_MAX = 2 ** 32 - 1;
+const NO_PAGE_NUMBERS = err(
+  "the key has used up its 2^32 page numbers and cannot grow; read its elements and write them to a new key",
+);
+
+/** From format level 3 on, a collection is saved only if it cannot overwrite its own pages or another collection's. */
+function checkedForLevel(
+  value: Collection,
+  saved: Saved | undefined,
+  earlier: readonly Collection[],
+): Saved | undefined {
+  if (saved === undefined || value.context.level < LEVEL_3) return saved;
+  if (value.stored.pages.next > PAGE_NUMBER_MAX) throw new ReplyError(NO_PAGE_NUMBERS);
+  return withExclusiveId(value, saved, earlier);
+}
+
+/** Serializes the changes. Returns undefined if the collection is empty and its key must be deleted. */
+const savedOf = ({ tree, type, stored }: Collection): Saved | undefined =>
+  tree.count === 0 && type.persistsWhenEmpty !== true ? undefined : stored.save();
+
+/** Returns the number of bytes that `write` writes in addition to the head row. */
+function writtenBytes(saved: Saved | undefined): number {
+  if (saved === undefined) return 0;
+  let bytes = 0;
+  if (saved.pages.size > 0) for (const page of saved.pages.values()) bytes += page === null ? 0 : page.length;
+  for (const edit of saved.edits) bytes += edit.bytes;
+  return bytes;
+}
+
+function chargeForWrite(value: Collection | undefined, bytes: number): void {
+  if (value?.context.charge(bytes) === false) throw new PageMissing("the command changes too much");
+}
+
+function write(
+  { context, slot, key, type, row }: Collection,
+  saved: Saved | undefined,
+  expiresAtMs: number | undefined,
+): void {
+  if (saved === undefined) {
+    // Deleting the head row also frees the collection's pages.
+    if (row !== null) context.delete(slot, key);
+    return;
+  }
+  const { id, pages, edits, unlinked: cut, payload } = saved;
+  if (pages.size > 0) for (const [page, bytes] of pages) context.values.putPage(slot, id, page, bytes);
+  for (const edit of edits) context.values.editPage(slot, id, edit);
+  if (cut.length > 0) context.values.unlink(slot, id, cut);
+  const end = expiresAtMs ?? (row === null ? 0 : row.expiresAtMs);
+  context.put(slot, key, newRow(type.kind, end, context.version, payload));
+}
+
+export const REPLY_TOO_LARGE: Reply = err(`the reply exceeds ${REPLY_BYTES_MAX} bytes; ask for less at once`);
+
+/** Collects the items of a reply, and aborts the command if the reply becomes too large. */
+export class ReplyItems {
+  readonly items: Reply[] = [];
+  #bytes = 0;
+
+  add(item: Reply): void {
+    this.#bytes += replyBytes(item);
+    if (this.#bytes > REPLY_BYTES_MAX) throw new ReplyError(REPLY_TOO_LARGE);
+    this.items.push(item);
+  }
+
+  bulk(bytes: Uint8Array): void {
+    this.add({ type: "bulk", bytes });
+  }
+
+  /** The items, grouped into consecutive pairs. */
+  get pairs(): (readonly [Reply, Reply])[] {
+    const pairs: (readonly [Reply, Reply])[] = [];
+    for (let i = 0; i < this.items.length; i += 2) pairs.push([this.items[i] as Reply, this.items[i + 1] as Reply]);
+    return pairs;
+  }
+}
+
+interface Searchable<Cursor> {
+  readonly tree: Cursor;
+  prefetch(member: Uint8Array, tree: Cursor): void;
+}
+
+/**
+ * Runs `step` for each member. If one member needs a page that is not in memory, the remaining members are still looked
+ * up, so that all their pages are fetched together. Restarting the command once per page would take quadratic time.
+ */
+export function eachMember<Cursor>(
+  value: Searchable<Cursor>,
+  members: readonly Uint8Array[],
+  step: (member: Uint8Array, at: number) => void,
+  tree: Cursor = value.tree,
+): void {
+  let at = 0;
+  try {
+    for (; at < members.length; at += 1) step(members[at] as Uint8Array, at);
+  } catch (error) {
+    if (error instanceof PageMissing)
+      for (at += 1; at < members.length; at += 1) prefetch(value, members[at] as Uint8Array, tree);
+    throw error;
+  }
+}
+
+function prefetch<Cursor>(value: Searchable<Cursor>, member: Uint8Array, tree: Cursor): void {
+  try {
+    value.prefetch(member, tree);
+  } catch (error) {
+    if (!(error instanceof PageMissing)) throw error;
+  }
+}

@@ -1,0 +1,47 @@
+import { LEVEL_3, type Slot } from "../../../base/index.ts";
+import { idOf, markIdExclusive, pagesBelow, valuePages, withId } from "../../../storage/btree/index.ts";
+import { newRow, type Row, RowKind } from "../../../storage/store/index.ts";
+import type { CommandContext } from "../types.ts";
+
+/**
+ * Reads every page of a collection. If `read` returns undefined for any page, so does this function, but only after it
+ * has tried all reachable pages.
+ */
+export function allPages(
+  payload: Uint8Array,
+  read: (page: number) => Uint8Array | undefined,
+): Map<number, Uint8Array> | undefined {
+  const pages = new Map<number, Uint8Array>();
+  let isComplete = true;
+  for (const unread = valuePages(payload); unread.length > 0; ) {
+    const { page, hasMore, hasOverflowPages } = unread.pop() as (typeof unread)[number];
+    if (pages.has(page)) continue;
+    const bytes = read(page);
+    if (bytes === undefined) isComplete = false;
+    else {
+      pages.set(page, bytes);
+      if (hasMore) unread.push(...pagesBelow(bytes, hasOverflowPages));
+    }
+  }
+  return isComplete ? pages : undefined;
+}
+
+/**
+ * Copies the pages of the row's collection into slot `to` under a new id, and returns the head row of the copy. Returns
+ * undefined if pages are not in memory. This is the command's first effect, so the caller must already have read all
+ * other rows.
+ */
+export function copyValue(context: CommandContext, from: Slot, row: Row, to: Slot): Row | undefined {
+  const id = row.kind === RowKind.string ? 0 : idOf(row.payload);
+  if (id === 0) return row;
+  const pages = allPages(row.payload, (page) => context.values.page(from, id, page));
+  if (pages === undefined) return undefined;
+  let bytes = 0;
+  for (const page of pages.values()) bytes += page.length;
+  if (!context.charge(bytes)) return undefined;
+  const copy = context.values.newValue();
+  for (const [page, found] of pages) context.values.putPage(to, copy, page, found);
+  const payload = withId(row.payload, copy);
+  if (context.level >= LEVEL_3) markIdExclusive(payload, false);
+  return newRow(row.kind, row.expiresAtMs, row.version, payload);
+}

@@ -1,0 +1,81 @@
+import type { Slot } from "../../../base/index.ts";
+import { err } from "../errors.ts";
+import { word } from "../keywords.ts";
+import { array } from "../replies.ts";
+import { type CommandContext, NIL, type Reply } from "../types.ts";
+import { arg, throwSyntaxError } from "./arguments.ts";
+import { ReplyError, ReplyItems } from "./collection.ts";
+import { Hash } from "./hash-value.ts";
+import { eachRandom, parseInteger, RANDOM_MAX } from "./members.ts";
+
+type Args = readonly Uint8Array[];
+
+const OUT_OF_RANGE = err("value is out of range");
+
+/** The number of random draws per requested field, after which sampling falls back to a scan. */
+const TRIES = 10;
+
+interface RandomOptions {
+  readonly count: number | undefined;
+  readonly withValues: boolean;
+}
+
+/** Parses the options of HRANDFIELD. */
+export function randomOptions(args: Args): RandomOptions {
+  if (args.length === 1) return { count: undefined, withValues: false };
+  const count = parseInteger(arg(args, 1));
+  if (args.length > 3 || (args.length === 3 && word(arg(args, 2)) !== "withvalues")) throwSyntaxError();
+  const withValues = args.length === 3;
+  if (withValues && Math.abs(count) >= Number.MAX_SAFE_INTEGER) throw new ReplyError(OUT_OF_RANGE);
+  return { count, withValues };
+}
+
+export function randomFields(context: CommandContext, slot: Slot, args: Args): Reply {
+  const { count, withValues } = randomOptions(args);
+  const hash = Hash.find(context, slot, arg(args, 0));
+  const found = new ReplyItems();
+  const visit = (): void => {
+    found.bulk((hash as Hash).tree.tail);
+    if (withValues) found.bulk((hash as Hash).fieldValue);
+  };
+  if (hash?.mayHaveExpiredFields === true) eachRandomLive(hash, count ?? 1, visit);
+  else if (hash !== undefined) eachRandom(hash, hash.tree, count ?? 1, visit);
+  if (count === undefined) return found.items[0] ?? NIL;
+  return withValues ? { type: "pairs", entries: found.pairs } : array(found.items);
+}
+
+/**
+ * Like `eachRandom`, for a hash with expired fields. It uses rejection sampling, and falls back to scanning for live
+ * fields only if nearly all fields have expired or all live fields are requested.
+ */
+function eachRandomLive(hash: Hash, count: number, visit: () => void): void {
+  const { tree, context } = hash;
+  const draw = (below: number): number => Math.floor(context.values.random() * below);
+  const given = new Set<number>();
+  const isDistinct = count >= 0;
+  let left = Math.min(Math.abs(count), RANDOM_MAX);
+  for (let tries = isDistinct && left >= tree.count ? 0 : left * TRIES; left > 0 && tries > 0; tries -= 1) {
+    const index = draw(tree.count);
+    if (isDistinct && given.has(index)) continue;
+    tree.seekAt(index);
+    if (!hash.isLive) continue;
+    given.add(index);
+    visit();
+    left -= 1;
+  }
+  if (left === 0) return;
+  const live: number[] = [];
+  let index = 0;
+  for (let exists = tree.seekAt(0); exists; exists = tree.next()) {
+    if (!(isDistinct && given.has(index)) && hash.isLive) live.push(index);
+    index += 1;
+  }
+  for (; left > 0 && live.length > 0; left -= 1) {
+    const at = draw(live.length);
+    tree.seekAt(live[at] as number);
+    visit();
+    if (!isDistinct) continue;
+    const last = live.pop() as number;
+    if (at < live.length) live[at] = last;
+  }
+}

@@ -1,0 +1,382 @@
+import { latin1Bytes, type Slot } from "../../../base/index.ts";
+import { addDecimals, decimalText, parseDecimal, ZERO as ZERO_DECIMAL } from "../decimal.ts";
+import { defineCommands } from "../define.ts";
+import { err, NOT_AN_INTEGER, wrongArity } from "../errors.ts";
+import { exact, isInt64, parseInt64, parseShortInteger } from "../integer-text.ts";
+import { bulk, integer } from "../replies.ts";
+import { NONDETERMINISTIC_OUTPUT, UNORDERED } from "../tips.ts";
+import { type CommandContext, type CommandSpec, OK, ONE, ONE_KEY, type Reply, ZERO } from "../types.ts";
+import { arg } from "./arguments.ts";
+import { eachMember, ReplyError } from "./collection.ts";
+import { randomFields, randomOptions } from "./hash-random.ts";
+import { countFields, fastPath, getAll, getField, getFields, hasField, lengthOfField } from "./hash-reader.ts";
+import { Hash } from "./hash-value.ts";
+import { scanMembers, scanOptions } from "./members.ts";
+
+const NOT_A_FLOAT = err("value is not a valid float");
+const HASH_NOT_A_FLOAT = err("hash value is not a float");
+const HASH_NOT_AN_INTEGER = err("hash value is not an integer");
+const WOULD_OVERFLOW = err("increment or decrement would overflow");
+const NOT_FINITE = err("increment would produce NaN or Infinity");
+const INFINITE = err("value is NaN or Infinity");
+
+type Args = readonly Uint8Array[];
+
+/**
+ * Implements HSET and HMSET, and returns the number of new fields. A single field is first tried on the fast path,
+ * which edits one page in place. Everything else takes the slow path through `Hash`.
+ */
+function setFields(context: CommandContext, slot: Slot, args: Args): number {
+  if (args.length === 3 && fastPath.begin(context, slot, arg(args, 0))) {
+    const isNew = fastPath.set(arg(args, 1), arg(args, 2));
+    if (isNew !== undefined) return isNew ? 1 : 0;
+  }
+  const hash = Hash.of(context, slot, arg(args, 0));
+  let added = 0;
+  const fields = args.filter((_, at) => at % 2 === 1);
+  eachMember(hash, fields, (field, at) => {
+    if (hash.set(field, arg(args, 2 + at * 2), 0)) added += 1;
+  });
+  hash.save();
+  return added;
+}
+
+const pairsOf =
+  (name: string) =>
+  (args: Args): void => {
+    if (args.length % 2 === 0) throw new ReplyError(wrongArity(name));
+  };
+
+function removeFields(context: CommandContext, slot: Slot, args: Args): Reply {
+  if (args.length === 2 && fastPath.begin(context, slot, arg(args, 0))) {
+    const wasThere = fastPath.remove(arg(args, 1));
+    if (wasThere !== undefined) return wasThere ? ONE : ZERO;
+  }
+  const hash = Hash.find(context, slot, arg(args, 0));
+  if (hash === undefined) return ZERO;
+  let removed = 0;
+  eachMember(hash, args.slice(1), (field) => {
+    if (!hash.has(field)) return;
+    hash.remove(field);
+    removed += 1;
+  });
+  if (removed > 0) hash.save();
+  return integer(removed);
+}
+
+function incrementBy(context: CommandContext, slot: Slot, args: Args): Reply {
+  if (fastPath.begin(context, slot, arg(args, 0))) {
+    const short = fastPath.add(arg(args, 1), parseShortInteger(arg(args, 2)));
+    if (short !== undefined) return integer(short);
+  }
+  const hash = Hash.of(context, slot, arg(args, 0));
+  const exists = hash.has(arg(args, 1));
+  const before = exists ? parseInt64(hash.fieldValue) : 0n;
+  if (before === undefined) throw new ReplyError(HASH_NOT_AN_INTEGER);
+  const sum = before + integerOf(arg(args, 2));
+  if (!isInt64(sum)) throw new ReplyError(WOULD_OVERFLOW);
+  hash.set(arg(args, 1), latin1Bytes(String(sum)), exists ? hash.expiresAtMs : 0);
+  hash.save();
+  return { type: "integer", value: exact(sum) };
+}
+
+function integerOf(text: Uint8Array): bigint {
+  const value = parseInt64(text);
+  if (value === undefined) throw new ReplyError(NOT_AN_INTEGER);
+  return value;
+}
+
+function decimalOf(text: Uint8Array): ReturnType<typeof parseDecimal> & object {
+  const value = parseDecimal(text);
+  if (value === undefined) throw new ReplyError(NOT_A_FLOAT);
+  if (value === "infinite") throw new ReplyError(INFINITE);
+  return value;
+}
+
+function incrementByFloat(context: CommandContext, slot: Slot, args: Args): Reply {
+  const hash = Hash.of(context, slot, arg(args, 0));
+  const exists = hash.has(arg(args, 1));
+  const before = exists ? parseDecimal(hash.fieldValue) : ZERO_DECIMAL;
+  if (before === undefined) throw new ReplyError(HASH_NOT_A_FLOAT);
+  const by = decimalOf(arg(args, 2));
+  const sum = before === "infinite" ? undefined : decimalText(addDecimals(before, by));
+  if (sum === undefined) throw new ReplyError(NOT_FINITE);
+  const bytes = latin1Bytes(sum);
+  hash.set(arg(args, 1), bytes, exists ? hash.expiresAtMs : 0);
+  hash.save();
+  return bulk(bytes);
+}
+
+export const hashCommands: readonly CommandSpec[] = defineCommands("hash", [
+  {
+    name: "hset",
+    syntax: "HSET key field value [field value ...]",
+    summary: "Sets fields and returns how many of them are new.",
+    since: "2.0.0",
+    complexity: "O(N) for N given fields",
+    opcode: 300,
+    level: 2,
+    arity: -4,
+    flags: ["write", "denyoom", "fast"],
+    keys: ONE_KEY,
+    keyUses: ["RW update"],
+    replies: ["integer"],
+    parse: pairsOf("hset"),
+    run: (context, slot, args) => integer(setFields(context, slot, args)),
+  },
+  {
+    name: "hmset",
+    syntax: "HMSET key field value [field value ...]",
+    summary: "Sets fields like HSET, but returns OK.",
+    since: "2.0.0",
+    complexity: "O(N) for N given fields",
+    opcode: 301,
+    level: 2,
+    arity: -4,
+    flags: ["write", "denyoom", "fast"],
+    keys: ONE_KEY,
+    keyUses: ["RW update"],
+    replies: ["simple"],
+    parse: pairsOf("hmset"),
+    run(context, slot, args) {
+      setFields(context, slot, args);
+      return OK;
+    },
+  },
+  {
+    name: "hsetnx",
+    syntax: "HSETNX key field value",
+    summary: "Sets a field, but only if it does not exist.",
+    since: "2.0.0",
+    complexity: "O(log N) for a hash of N fields",
+    opcode: 302,
+    level: 2,
+    arity: 4,
+    flags: ["write", "denyoom", "fast"],
+    keys: ONE_KEY,
+    keyUses: ["RW insert"],
+    replies: ["integer"],
+    run(context, slot, args) {
+      const hash = Hash.of(context, slot, arg(args, 0));
+      if (hash.has(arg(args, 1))) return ZERO;
+      hash.set(arg(args, 1), arg(args, 2), 0);
+      hash.save();
+      return ONE;
+    },
+  },
+  {
+    name: "hget",
+    syntax: "HGET key field",
+    summary: "Returns the value of a field, or null if the field does not exist.",
+    since: "2.0.0",
+    complexity: "O(log N) for a hash of N fields",
+    opcode: 303,
+    level: 2,
+    arity: 3,
+    flags: ["readonly", "fast"],
+    keys: ONE_KEY,
+    keyUses: ["RO access"],
+    replies: ["bulk", "nil"],
+    run: getField,
+  },
+  {
+    name: "hmget",
+    syntax: "HMGET key field [field ...]",
+    summary: "Returns the values of several fields, with null for each missing field.",
+    since: "2.0.0",
+    complexity: "O(N) for N given fields",
+    opcode: 304,
+    level: 2,
+    arity: -3,
+    flags: ["readonly", "fast"],
+    keys: ONE_KEY,
+    keyUses: ["RO access"],
+    replies: ["array"],
+    isReplyOwn: true,
+    run: getFields,
+  },
+  {
+    name: "hgetall",
+    syntax: "HGETALL key",
+    summary: "Returns all fields and their values.",
+    since: "2.0.0",
+    complexity: "O(N) for a hash of N fields",
+    opcode: 305,
+    level: 2,
+    arity: 2,
+    flags: ["readonly"],
+    keys: ONE_KEY,
+    keyUses: ["RO access"],
+    replies: ["map"],
+    tips: [UNORDERED],
+    isReplyOwn: true,
+    run: (context, slot, args) => getAll(context, slot, args, "both"),
+  },
+  {
+    name: "hkeys",
+    syntax: "HKEYS key",
+    summary: "Returns the names of all fields.",
+    since: "2.0.0",
+    complexity: "O(N) for a hash of N fields",
+    opcode: 306,
+    level: 2,
+    arity: 2,
+    flags: ["readonly"],
+    keys: ONE_KEY,
+    keyUses: ["RO access"],
+    replies: ["array"],
+    tips: [UNORDERED],
+    isReplyOwn: true,
+    run: (context, slot, args) => getAll(context, slot, args, "fields"),
+  },
+  {
+    name: "hvals",
+    syntax: "HVALS key",
+    summary: "Returns the values of all fields.",
+    since: "2.0.0",
+    complexity: "O(N) for a hash of N fields",
+    opcode: 307,
+    level: 2,
+    arity: 2,
+    flags: ["readonly"],
+    keys: ONE_KEY,
+    keyUses: ["RO access"],
+    replies: ["array"],
+    tips: [UNORDERED],
+    isReplyOwn: true,
+    run: (context, slot, args) => getAll(context, slot, args, "values"),
+  },
+  {
+    name: "hlen",
+    syntax: "HLEN key",
+    summary: "Returns the number of fields, including expired fields that have not been deleted yet.",
+    since: "2.0.0",
+    complexity: "O(1)",
+    opcode: 308,
+    level: 2,
+    arity: 2,
+    flags: ["readonly", "fast"],
+    keys: ONE_KEY,
+    keyUses: ["RO"],
+    replies: ["integer"],
+    run: countFields,
+  },
+  {
+    name: "hexists",
+    syntax: "HEXISTS key field",
+    summary: "Returns 1 if a field exists, and 0 otherwise.",
+    since: "2.0.0",
+    complexity: "O(log N) for a hash of N fields",
+    opcode: 309,
+    level: 2,
+    arity: 3,
+    flags: ["readonly", "fast"],
+    keys: ONE_KEY,
+    keyUses: ["RO"],
+    replies: ["integer"],
+    run: (context, slot, args) => (hasField(context, slot, args) ? ONE : ZERO),
+  },
+  {
+    name: "hstrlen",
+    syntax: "HSTRLEN key field",
+    summary: "Returns the length of a field's value in bytes.",
+    since: "3.2.0",
+    complexity: "O(log N) for a hash of N fields",
+    opcode: 310,
+    level: 2,
+    arity: 3,
+    flags: ["readonly", "fast"],
+    keys: ONE_KEY,
+    keyUses: ["RO"],
+    replies: ["integer"],
+    run: lengthOfField,
+  },
+  {
+    name: "hdel",
+    syntax: "HDEL key field [field ...]",
+    summary: "Deletes fields and returns how many existed. Deleting the last field deletes the key.",
+    since: "2.0.0",
+    complexity: "O(N) for N given fields",
+    opcode: 311,
+    level: 2,
+    arity: -3,
+    flags: ["write", "fast"],
+    keys: ONE_KEY,
+    keyUses: ["RW delete"],
+    replies: ["integer"],
+    run: removeFields,
+  },
+  {
+    name: "hincrby",
+    syntax: "HINCRBY key field increment",
+    summary: "Adds to the 64-bit integer in a field and returns the result.",
+    since: "2.0.0",
+    complexity: "O(log N) for a hash of N fields",
+    opcode: 312,
+    level: 2,
+    arity: 4,
+    flags: ["write", "denyoom", "fast"],
+    keys: ONE_KEY,
+    keyUses: ["RW access update"],
+    replies: ["integer"],
+    parse: (args) => integerOf(arg(args, 2)),
+    run: incrementBy,
+  },
+  {
+    name: "hincrbyfloat",
+    syntax: "HINCRBYFLOAT key field increment",
+    summary: "Adds to the decimal number in a field with exact arithmetic and returns the result.",
+    since: "2.6.0",
+    complexity: "O(log N) for a hash of N fields",
+    opcode: 313,
+    level: 2,
+    arity: 4,
+    flags: ["write", "denyoom", "fast"],
+    keys: ONE_KEY,
+    keyUses: ["RW access update"],
+    replies: ["bulk"],
+    parse: (args) => decimalOf(arg(args, 2)),
+    run: incrementByFloat,
+  },
+  {
+    name: "hrandfield",
+    syntax: "HRANDFIELD key [count [WITHVALUES]]",
+    summary: "Returns random fields. With a negative count, the same field may be returned more than once.",
+    since: "6.2.0",
+    complexity: "O(N) for N returned fields",
+    opcode: 314,
+    level: 2,
+    arity: -2,
+    flags: ["readonly"],
+    keys: ONE_KEY,
+    keyUses: ["RO access"],
+    replies: ["bulk", "nil", "array", "pairs"],
+    tips: [NONDETERMINISTIC_OUTPUT],
+    parse: randomOptions,
+    run: randomFields,
+  },
+  {
+    name: "hscan",
+    syntax: "HSCAN key cursor [MATCH pattern] [COUNT count]",
+    summary: "Returns a batch of fields with their values, and the cursor for the next batch.",
+    since: "2.8.0",
+    complexity: "O(N) for N returned fields",
+    opcode: 315,
+    level: 2,
+    arity: -3,
+    flags: ["readonly"],
+    keys: ONE_KEY,
+    keyUses: ["RO access"],
+    replies: ["array"],
+    tips: [NONDETERMINISTIC_OUTPUT],
+    parse: scanOptions,
+    run(context, slot, args) {
+      const hash = Hash.find(context, slot, arg(args, 0));
+      return scanMembers(hash, args, hash?.tree, (tree, items) => {
+        if (hash?.isLive !== true) return;
+        items.bulk(tree.tail);
+        items.bulk(hash.fieldValue);
+      });
+    },
+  },
+]);

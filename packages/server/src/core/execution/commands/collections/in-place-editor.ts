@@ -1,0 +1,51 @@
+import { EMPTY_BYTES, LEVEL_3, type Slot } from "../../../base/index.ts";
+import { hasLegacyId, type PageEdit, PageMissing, type StoredTree } from "../../../storage/btree/index.ts";
+import type { CommandContext } from "../types.ts";
+import { CollectionReader } from "./collection-reader.ts";
+
+/**
+ * The fast path for writes to a collection. It inserts, removes or updates one element in place, provided that no page
+ * has to split or merge. Most commands need nothing more, and so avoid building a `Collection`.
+ *
+ * When an edit is not possible, the method says so before anything has changed. The caller must then fall back to the
+ * slow path, `Collection`.
+ */
+export class InPlaceEditor extends CollectionReader {
+  #slot: Slot = 0 as Slot;
+  #key: Uint8Array = EMPTY_BYTES;
+
+  /**
+   * Opens the collection at a key for editing. Returns false if the key does not exist, or if the context buffers its
+   * writes, as transactions and scripts do.
+   */
+  begin(context: CommandContext, slot: Slot, key: Uint8Array): boolean {
+    if (context.editRow === undefined || !this.find(context, slot, key)) return false;
+    // The slow path checks a collection with a legacy id and makes the id exclusive.
+    if (hasLegacyId(this.head) && context.level >= LEVEL_3) return false;
+    this.#slot = slot;
+    this.#key = key;
+    this.beginChange();
+    return true;
+  }
+
+  /**
+   * Builds the edit that inserts a member into a tree in hash order. Call it after a `seek` that did not find the
+   * member.
+   */
+  inserting(member: Uint8Array, value: Uint8Array, tree: StoredTree = this.tree): PageEdit | undefined {
+    return tree.inserting(this.hashed, member, value);
+  }
+
+  /** Applies a command's only edit, which is in the first tree and changes its element count by `delta`. */
+  change(edit: PageEdit, delta: number): void {
+    this.note(0, edit, delta);
+    this.save();
+  }
+
+  /** Charges for the recorded edits and applies them. This is the command's first effect. */
+  save(): void {
+    if (!this.context.charge(this.changedBytes)) throw new PageMissing("the command changes too much");
+    this.changePages();
+    this.context.editRow?.(this.#slot, this.#key, this.headEdit);
+  }
+}

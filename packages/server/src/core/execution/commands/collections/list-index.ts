@@ -1,0 +1,307 @@
+import { bytesEqual, EMPTY_BYTES, type Slot } from "../../../base/index.ts";
+import type { Tree } from "../../../storage/btree/index.ts";
+import { defineCommands } from "../define.ts";
+import { err } from "../errors.ts";
+import { word } from "../keywords.ts";
+import { array, bulk, integer } from "../replies.ts";
+import { type CommandContext, type CommandSpec, NIL, OK, ONE_KEY, type Reply, ZERO } from "../types.ts";
+import { arg, throwSyntaxError } from "./arguments.ts";
+import { checkElementSize, findCollection, ReplyError } from "./collection.ts";
+import { InPlaceEditor } from "./in-place-editor.ts";
+import { insertAt } from "./list-push-pop.ts";
+import { parseInteger, parseIntegerAtLeast } from "./members.ts";
+import { packer } from "./packer.ts";
+import { LIST } from "./types.ts";
+
+type Args = readonly Uint8Array[];
+
+const NO_SUCH_KEY = err("no such key");
+const OUT_OF_RANGE = err("index out of range");
+const COUNT_NEGATIVE = err("COUNT can't be negative");
+const MAXLEN_NEGATIVE = err("MAXLEN can't be negative");
+const RANK_ZERO = err(
+  "RANK can't be zero: use 1 to start from the first match, 2 from the second ... or use negative to start from the end of the list",
+);
+
+/** Resolves a negative index, which counts from the end. */
+const absolute = (index: number, count: number): number => (index < 0 ? index + count : index);
+
+/** The fast path for reads. `CollectionReader` explains why it is an editor. */
+const reader = new InPlaceEditor(LIST);
+
+function range(context: CommandContext, slot: Slot, args: Args): Reply {
+  const [first, last] = [parseInteger(arg(args, 1)), parseInteger(arg(args, 2))];
+  if (!reader.find(context, slot, arg(args, 0))) return array([]);
+  const { tree } = reader;
+  const from = Math.max(0, absolute(first, tree.count));
+  const to = Math.min(tree.count, absolute(last, tree.count) + 1);
+  packer.begin();
+  let exists = from < to && tree.seekAt(from);
+  for (let left = to - from; exists && left > 0; left -= 1) {
+    packer.value(tree);
+    exists = left > 1 && tree.next();
+  }
+  return packer.items("array", Math.max(0, to - from));
+}
+
+function elementAt(context: CommandContext, slot: Slot, args: Args): Reply {
+  const given = parseInteger(arg(args, 1));
+  const count = reader.count(context, slot, arg(args, 0));
+  const index = absolute(given, count);
+  if (index < 0 || index >= count) return NIL;
+  reader.tree.seekAt(index);
+  return bulk(reader.tree.value);
+}
+
+function trim(context: CommandContext, slot: Slot, args: Args): Reply {
+  const [first, last] = [parseInteger(arg(args, 1)), parseInteger(arg(args, 2))];
+  const list = findCollection(context, slot, arg(args, 0), LIST);
+  if (list === undefined) return OK;
+  const { tree } = list;
+  const from = Math.max(0, absolute(first, tree.count));
+  const to = Math.min(tree.count, absolute(last, tree.count) + 1);
+  if (from >= to) tree.clear();
+  else {
+    tree.removeRange(to, tree.count);
+    tree.removeRange(0, from);
+  }
+  list.save();
+  return OK;
+}
+
+/** Calls `found` with the index of each element that equals `element`, until `found` returns false. */
+function eachEqual(
+  tree: Tree,
+  element: Uint8Array,
+  isBackwards: boolean,
+  found: (index: number) => boolean,
+  examinedMax: number = Number.POSITIVE_INFINITY,
+): void {
+  let exists = tree.seekAt(isBackwards ? tree.count - 1 : 0);
+  for (let examined = 0; exists && examined < examinedMax; examined += 1) {
+    const isEqual = tree.valueLength === element.length && bytesEqual(tree.value, element);
+    if (isEqual && !found(isBackwards ? tree.count - 1 - examined : examined)) return;
+    exists = isBackwards ? tree.previous() : tree.next();
+  }
+}
+
+function removeEqual(context: CommandContext, slot: Slot, args: Args): Reply {
+  const count = parseInteger(arg(args, 1));
+  const list = findCollection(context, slot, arg(args, 0), LIST);
+  if (list === undefined) return ZERO;
+  const indexes: number[] = [];
+  eachEqual(list.tree, arg(args, 2), count < 0, (index) => indexes.push(index) !== Math.abs(count));
+  // Remove in descending order, so that the remaining indexes stay valid.
+  for (const index of indexes.sort((one, other) => other - one)) list.tree.removeRange(index, index + 1);
+  if (indexes.length > 0) list.save();
+  return integer(indexes.length);
+}
+
+function setAt(context: CommandContext, slot: Slot, args: Args): Reply {
+  const list = findCollection(context, slot, arg(args, 0), LIST);
+  if (list === undefined) throw new ReplyError(NO_SUCH_KEY);
+  const index = absolute(parseInteger(arg(args, 1)), list.tree.count);
+  if (index < 0 || index >= list.tree.count) throw new ReplyError(OUT_OF_RANGE);
+  checkElementSize(EMPTY_BYTES, arg(args, 2));
+  list.tree.seekAt(index);
+  list.tree.replace(arg(args, 2));
+  list.save();
+  return OK;
+}
+
+function insertOptions(args: Args): boolean {
+  const where = word(arg(args, 1));
+  if (where !== "before" && where !== "after") throwSyntaxError();
+  return where === "after";
+}
+
+function insertBeside(context: CommandContext, slot: Slot, args: Args): Reply {
+  const isAfter = insertOptions(args);
+  const list = findCollection(context, slot, arg(args, 0), LIST);
+  if (list === undefined) return ZERO;
+  let pivotIndex = -1;
+  eachEqual(list.tree, arg(args, 2), false, (index) => {
+    pivotIndex = index;
+    return false;
+  });
+  if (pivotIndex < 0) return integer(-1);
+  insertAt(list, pivotIndex + (isAfter ? 1 : 0), arg(args, 3));
+  list.save();
+  return integer(list.tree.count);
+}
+
+interface PositionOptions {
+  readonly rank: number;
+  /** The number of matches to return. 0 means all, and undefined means one match that is not wrapped in an array. */
+  readonly count: number | undefined;
+  readonly lengthMax: number;
+}
+
+function positionOptions(args: Args): PositionOptions {
+  let rank = 1;
+  let count: number | undefined;
+  let lengthMax = 0;
+  for (let at = 2; at < args.length; at += 2) {
+    const option = word(arg(args, at));
+    if (at + 1 === args.length) throwSyntaxError();
+    if (option === "rank") {
+      rank = parseInteger(arg(args, at + 1));
+      if (rank === 0) throw new ReplyError(RANK_ZERO);
+    } else if (option === "count") count = parseIntegerAtLeast(arg(args, at + 1), 0, COUNT_NEGATIVE);
+    else if (option === "maxlen") lengthMax = parseIntegerAtLeast(arg(args, at + 1), 0, MAXLEN_NEGATIVE);
+    else throwSyntaxError();
+  }
+  return { rank, count, lengthMax };
+}
+
+function position(context: CommandContext, slot: Slot, args: Args): Reply {
+  const { rank, count, lengthMax } = positionOptions(args);
+  const list = findCollection(context, slot, arg(args, 0), LIST);
+  if (list === undefined) return count === undefined ? NIL : array([]);
+  const indexes: number[] = [];
+  let toSkip = Math.abs(rank) - 1;
+  eachEqual(
+    list.tree,
+    arg(args, 1),
+    rank < 0,
+    (index) => {
+      toSkip -= 1;
+      return toSkip >= 0 || indexes.push(index) !== (count ?? 1);
+    },
+    lengthMax === 0 ? undefined : lengthMax,
+  );
+  if (count !== undefined) return array(indexes.map(integer));
+  return indexes[0] === undefined ? NIL : integer(indexes[0]);
+}
+
+export const indexCommands: readonly CommandSpec[] = defineCommands("list", [
+  {
+    name: "llen",
+    syntax: "LLEN key",
+    summary: "Returns the number of elements in a list.",
+    since: "1.0.0",
+    complexity: "O(1)",
+    opcode: 409,
+    level: 2,
+    arity: 2,
+    flags: ["readonly", "fast"],
+    keys: ONE_KEY,
+    keyUses: ["RO"],
+    replies: ["integer"],
+    run: (context, slot, args) => integer(reader.count(context, slot, arg(args, 0))),
+  },
+  {
+    name: "lindex",
+    syntax: "LINDEX key index",
+    summary: "Returns the element at an index. Negative indexes count from the tail.",
+    since: "1.0.0",
+    complexity: "O(log N) for a list of N elements",
+    opcode: 410,
+    level: 2,
+    arity: 3,
+    flags: ["readonly"],
+    keys: ONE_KEY,
+    keyUses: ["RO access"],
+    replies: ["bulk", "nil"],
+    parse: (args) => parseInteger(arg(args, 1)),
+    run: elementAt,
+  },
+  {
+    name: "lrange",
+    syntax: "LRANGE key start stop",
+    summary: "Returns the elements between two inclusive indexes.",
+    since: "1.0.0",
+    complexity: "O(N) for N returned elements",
+    opcode: 411,
+    level: 2,
+    arity: 4,
+    flags: ["readonly"],
+    keys: ONE_KEY,
+    keyUses: ["RO access"],
+    replies: ["array"],
+    isReplyOwn: true,
+    parse: (args) => [parseInteger(arg(args, 1)), parseInteger(arg(args, 2))],
+    run: range,
+  },
+  {
+    name: "ltrim",
+    syntax: "LTRIM key start stop",
+    summary: "Keeps only the elements between two inclusive indexes. The rest is freed in the background.",
+    since: "1.0.0",
+    complexity: "O(log N) for a list of N elements",
+    opcode: 412,
+    level: 2,
+    arity: 4,
+    flags: ["write"],
+    keys: ONE_KEY,
+    keyUses: ["RW delete"],
+    replies: ["simple"],
+    parse: (args) => [parseInteger(arg(args, 1)), parseInteger(arg(args, 2))],
+    run: trim,
+  },
+  {
+    name: "lrem",
+    syntax: "LREM key count element",
+    summary:
+      "Removes up to count occurrences of an element, from the head (count > 0) or the tail (count < 0). 0 removes " +
+      "all.",
+    since: "1.0.0",
+    complexity: "O(N) for N scanned elements",
+    opcode: 413,
+    level: 2,
+    arity: 4,
+    flags: ["write"],
+    keys: ONE_KEY,
+    keyUses: ["RW delete"],
+    replies: ["integer"],
+    parse: (args) => parseInteger(arg(args, 1)),
+    run: removeEqual,
+  },
+  {
+    name: "lset",
+    syntax: "LSET key index element",
+    summary: "Replaces the element at an index.",
+    since: "1.0.0",
+    complexity: "O(log N) for a list of N elements",
+    opcode: 414,
+    level: 2,
+    arity: 4,
+    flags: ["write", "denyoom"],
+    keys: ONE_KEY,
+    keyUses: ["RW update"],
+    replies: ["simple"],
+    run: setAt,
+  },
+  {
+    name: "linsert",
+    syntax: "LINSERT key <BEFORE | AFTER> pivot element",
+    summary: "Inserts an element before or after the first occurrence of the pivot.",
+    since: "2.2.0",
+    complexity: "O(N) for N scanned elements",
+    opcode: 415,
+    level: 2,
+    arity: 5,
+    flags: ["write", "denyoom"],
+    keys: ONE_KEY,
+    keyUses: ["RW insert"],
+    replies: ["integer"],
+    parse: insertOptions,
+    run: insertBeside,
+  },
+  {
+    name: "lpos",
+    syntax: "LPOS key element [RANK rank] [COUNT num-matches] [MAXLEN len]",
+    summary: "Returns the indexes at which an element occurs.",
+    since: "6.0.6",
+    complexity: "O(N) for N scanned elements",
+    opcode: 416,
+    level: 2,
+    arity: -3,
+    flags: ["readonly"],
+    keys: ONE_KEY,
+    keyUses: ["RO access"],
+    replies: ["integer", "nil", "array"],
+    parse: positionOptions,
+    run: position,
+  },
+]);

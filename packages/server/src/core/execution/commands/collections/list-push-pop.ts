@@ -1,0 +1,322 @@
+import { bytesEqual, EMPTY_BYTES, type Slot } from "../../../base/index.ts";
+import { defineCommands } from "../define.ts";
+import { err } from "../errors.ts";
+import { word } from "../keywords.ts";
+import { array, bulk, integer } from "../replies.ts";
+import {
+  type CommandContext,
+  type CommandSpec,
+  type Handler,
+  NIL,
+  NIL_ARRAY,
+  ONE_KEY,
+  type Reply,
+  TWO_KEYS,
+  ZERO,
+} from "../types.ts";
+import { arg, throwSyntaxError } from "./arguments.ts";
+import {
+  Collection,
+  checkElementSize,
+  findCollection,
+  openCollection,
+  ReplyItems,
+  rowOf,
+  saveAll,
+} from "./collection.ts";
+import { InPlaceEditor } from "./in-place-editor.ts";
+import { parseCount, parseIntegerAtLeast } from "./members.ts";
+import { NUMKEYS_POSITIVE, numkeysLayout, parseNumkeys } from "./numkeys.ts";
+import { LIST } from "./types.ts";
+
+type Args = readonly Uint8Array[];
+export type Side = "left" | "right";
+
+const COUNT_POSITIVE = err("count should be greater than 0");
+
+export function insertAt({ tree }: Collection, index: number, element: Uint8Array): void {
+  checkElementSize(EMPTY_BYTES, element);
+  tree.seekAt(index);
+  tree.insert(EMPTY_BYTES, EMPTY_BYTES, element);
+}
+
+export const pushOne = (list: Collection, side: Side, element: Uint8Array): void =>
+  insertAt(list, side === "left" ? 0 : list.tree.count, element);
+
+/** The fast path, for pushing or popping a single element. */
+const fastPath = new InPlaceEditor(LIST);
+
+const push =
+  (side: Side, mustExist: boolean): Handler =>
+  (context, slot, args) => {
+    if (args.length === 2 && fastPath.begin(context, slot, arg(args, 0))) {
+      const { tree } = fastPath;
+      const { count } = tree;
+      tree.seekAt(side === "left" ? 0 : count);
+      const edit = tree.inserting(EMPTY_BYTES, EMPTY_BYTES, arg(args, 1));
+      if (edit !== undefined) {
+        fastPath.change(edit, 1);
+        return integer(count + 1);
+      }
+    }
+    const list = openCollection(context, slot, arg(args, 0), LIST);
+    if (mustExist && list.row === null) return ZERO;
+    for (let at = 1; at < args.length; at += 1) pushOne(list, side, arg(args, at));
+    list.save();
+    return integer(list.tree.count);
+  };
+
+/** Removes and returns up to `count` elements from one end of the list. */
+export function take(list: Collection, side: Side, count: number): Reply[] {
+  const { tree } = list;
+  const { count: size } = tree;
+  const taken = Math.min(count, size);
+  const found = new ReplyItems();
+  let exists = taken > 0 && tree.seekAt(side === "left" ? 0 : size - 1);
+  for (let left = taken; exists && left > 0; left -= 1) {
+    found.bulk(tree.valueToKeep);
+    if (left > 1) exists = side === "left" ? tree.next() : tree.previous();
+  }
+  if (taken === 1) tree.remove();
+  else if (side === "left") tree.removeRange(0, taken);
+  else tree.removeRange(size - taken, size);
+  return found.items as Reply[];
+}
+
+function popCount(args: Args): number | undefined {
+  if (args.length > 2) throwSyntaxError();
+  return args.length === 1 ? undefined : parseCount(arg(args, 1));
+}
+
+const pop =
+  (side: Side): Handler =>
+  (context, slot, args) => {
+    const count = popCount(args);
+    if (count === undefined && fastPath.begin(context, slot, arg(args, 0))) {
+      const { tree } = fastPath;
+      tree.seekAt(side === "left" ? 0 : tree.count - 1);
+      const edit = tree.removing();
+      if (edit !== undefined) {
+        const element = bulk(tree.valueToKeep);
+        fastPath.change(edit, -1);
+        return element;
+      }
+    }
+    const list = findCollection(context, slot, arg(args, 0), LIST);
+    if (list === undefined) return count === undefined ? NIL : NIL_ARRAY;
+    if (count === 0) return array([]);
+    const items = take(list, side, count ?? 1);
+    list.save();
+    return count === undefined ? (items[0] as Reply) : array(items);
+  };
+
+interface MultiPop {
+  readonly keys: Args;
+  readonly side: Side;
+  readonly count: number;
+}
+
+function sideOf(text: Uint8Array): Side {
+  const side = word(text);
+  if (side !== "left" && side !== "right") throwSyntaxError();
+  return side;
+}
+
+/** Parses `numkeys key [key ...] LEFT|RIGHT [COUNT count]` at position `at`. */
+export function parseMultiPop(args: Args, at: number): MultiPop {
+  const { keys, end } = parseNumkeys(args, at, NUMKEYS_POSITIVE);
+  if (end >= args.length) throwSyntaxError();
+  const side = sideOf(arg(args, end));
+  if (args.length === end + 1) return { keys, side, count: 1 };
+  if (args.length !== end + 3 || word(arg(args, end + 1)) !== "count") throwSyntaxError();
+  return { keys, side, count: parseIntegerAtLeast(arg(args, end + 2), 1, COUNT_POSITIVE) };
+}
+
+export function popFromMany(context: CommandContext, slot: Slot, { keys, side, count }: MultiPop): Reply {
+  for (const key of keys) {
+    const list = findCollection(context, slot, key, LIST);
+    if (list === undefined) continue;
+    const items = take(list, side, count);
+    list.save();
+    return array([bulk(key), array(items)]);
+  }
+  return NIL_ARRAY;
+}
+
+export interface Move {
+  readonly from: Uint8Array;
+  readonly to: Uint8Array;
+  readonly fromSide: Side;
+  readonly toSide: Side;
+}
+
+export const moveOf = (args: Args): Move => ({
+  from: arg(args, 0),
+  to: arg(args, 1),
+  fromSide: sideOf(arg(args, 2)),
+  toSide: sideOf(arg(args, 3)),
+});
+
+export const popAndPush = (args: Args): Move => ({
+  from: arg(args, 0),
+  to: arg(args, 1),
+  fromSide: "right",
+  toSide: "left",
+});
+
+export function moveElement(context: CommandContext, slot: Slot, { from, to, fromSide, toSide }: Move): Reply {
+  const source = findCollection(context, slot, from, LIST);
+  if (source === undefined) return NIL;
+  const isSame = bytesEqual(from, to);
+  const target = isSame ? source : new Collection(context, slot, to, LIST, rowOf(context, slot, to, LIST));
+  const [element] = take(source, fromSide, 1) as [Reply & { type: "bulk" }];
+  pushOne(target, toSide, element.bytes);
+  saveAll(isSame ? [source] : [source, target]);
+  return element;
+}
+
+export const pushPopCommands: readonly CommandSpec[] = defineCommands("list", [
+  {
+    name: "lpush",
+    syntax: "LPUSH key element [element ...]",
+    summary: "Adds elements at the head of a list and returns the new length.",
+    since: "1.0.0",
+    complexity: "O(M log N) to add M elements to a list of N",
+    opcode: 400,
+    level: 2,
+    arity: -3,
+    flags: ["write", "denyoom", "fast"],
+    keys: ONE_KEY,
+    keyUses: ["RW insert"],
+    replies: ["integer"],
+    run: push("left", false),
+  },
+  {
+    name: "rpush",
+    syntax: "RPUSH key element [element ...]",
+    summary: "Adds elements at the tail of a list and returns the new length.",
+    since: "1.0.0",
+    complexity: "O(M log N) to add M elements to a list of N",
+    opcode: 401,
+    level: 2,
+    arity: -3,
+    flags: ["write", "denyoom", "fast"],
+    keys: ONE_KEY,
+    keyUses: ["RW insert"],
+    replies: ["integer"],
+    run: push("right", false),
+  },
+  {
+    name: "lpushx",
+    syntax: "LPUSHX key element [element ...]",
+    summary: "Works like LPUSH, but only if the list exists.",
+    since: "2.2.0",
+    complexity: "O(M log N) to add M elements to a list of N",
+    opcode: 402,
+    level: 2,
+    arity: -3,
+    flags: ["write", "denyoom", "fast"],
+    keys: ONE_KEY,
+    keyUses: ["RW insert"],
+    replies: ["integer"],
+    run: push("left", true),
+  },
+  {
+    name: "rpushx",
+    syntax: "RPUSHX key element [element ...]",
+    summary: "Works like RPUSH, but only if the list exists.",
+    since: "2.2.0",
+    complexity: "O(M log N) to add M elements to a list of N",
+    opcode: 403,
+    level: 2,
+    arity: -3,
+    flags: ["write", "denyoom", "fast"],
+    keys: ONE_KEY,
+    keyUses: ["RW insert"],
+    replies: ["integer"],
+    run: push("right", true),
+  },
+  {
+    name: "lpop",
+    syntax: "LPOP key [count]",
+    summary: "Removes and returns elements from the head of a list.",
+    since: "1.0.0",
+    complexity: "O(N) for N returned elements",
+    opcode: 404,
+    level: 2,
+    arity: -2,
+    flags: ["write", "fast"],
+    keys: ONE_KEY,
+    keyUses: ["RW access delete"],
+    replies: ["bulk", "nil", "array", "nilArray"],
+    isReplyOwn: true,
+    parse: popCount,
+    run: pop("left"),
+  },
+  {
+    name: "rpop",
+    syntax: "RPOP key [count]",
+    summary: "Removes and returns elements from the tail of a list.",
+    since: "1.0.0",
+    complexity: "O(N) for N returned elements",
+    opcode: 405,
+    level: 2,
+    arity: -2,
+    flags: ["write", "fast"],
+    keys: ONE_KEY,
+    keyUses: ["RW access delete"],
+    replies: ["bulk", "nil", "array", "nilArray"],
+    isReplyOwn: true,
+    parse: popCount,
+    run: pop("right"),
+  },
+  {
+    name: "lmpop",
+    syntax: "LMPOP numkeys key [key ...] <LEFT | RIGHT> [COUNT count]",
+    summary: "Pops elements from the first non-empty list.",
+    since: "7.0.0",
+    complexity: "O(N) for N returned elements",
+    opcode: 406,
+    level: 2,
+    arity: -4,
+    flags: ["write"],
+    keyUses: ["RW access delete"],
+    replies: ["array", "nilArray"],
+    parse: (args) => parseMultiPop(args, 0),
+    ...numkeysLayout(0),
+    run: (context, slot, args) => popFromMany(context, slot, parseMultiPop(args, 0)),
+  },
+  {
+    name: "lmove",
+    syntax: "LMOVE source destination <LEFT | RIGHT> <LEFT | RIGHT>",
+    summary: "Pops an element from a list, pushes it onto the same or another list, and returns it.",
+    since: "6.2.0",
+    complexity: "O(log N) for a list of N elements",
+    opcode: 407,
+    level: 2,
+    arity: 5,
+    flags: ["write", "denyoom"],
+    keys: TWO_KEYS,
+    keyUses: ["RW access delete", "RW insert"],
+    replies: ["bulk", "nil"],
+    isReplyOwn: true,
+    parse: moveOf,
+    run: (context, slot, args) => moveElement(context, slot, moveOf(args)),
+  },
+  {
+    name: "rpoplpush",
+    syntax: "RPOPLPUSH source destination",
+    summary: "Moves the tail of a list to the head of the same or another list, and returns the element.",
+    since: "1.2.0",
+    complexity: "O(log N) for a list of N elements",
+    opcode: 408,
+    level: 2,
+    arity: 3,
+    flags: ["write", "denyoom"],
+    keys: TWO_KEYS,
+    keyUses: ["RW access delete", "RW insert"],
+    replies: ["bulk", "nil"],
+    isReplyOwn: true,
+    run: (context, slot, args) => moveElement(context, slot, popAndPush(args)),
+  },
+]);

@@ -1,0 +1,159 @@
+import { Glob, latin1, PATTERN_BYTES_MAX } from "../../../base/index.ts";
+import type { Tree } from "../../../storage/btree/index.ts";
+import { err, NOT_AN_INTEGER } from "../errors.ts";
+import { parseInt64, parseShortInteger } from "../integer-text.ts";
+import { word } from "../keywords.ts";
+import { array, bulkText } from "../replies.ts";
+import type { Reply } from "../types.ts";
+import { arg, throwSyntaxError } from "./arguments.ts";
+import { type Collection, ReplyError, ReplyItems } from "./collection.ts";
+
+const INVALID_CURSOR = err("invalid cursor");
+const PATTERN_TOO_LONG = err(`a pattern is at most ${PATTERN_BYTES_MAX} bytes long`);
+const COUNT_DEFAULT = 10;
+/** Member hashes have 48 bits, so no member is at or after this cursor. */
+const CURSOR_END = 2 ** 48;
+
+/** Parses a 64-bit integer and clamps it to the range of safe integers. */
+export function parseInteger(text: Uint8Array): number {
+  const short = parseShortInteger(text);
+  if (!Number.isNaN(short)) return short;
+  const value = parseInt64(text);
+  if (value === undefined) throw new ReplyError(NOT_AN_INTEGER);
+  const number = Number(value);
+  return Math.max(Number.MIN_SAFE_INTEGER, Math.min(Number.MAX_SAFE_INTEGER, number));
+}
+
+/** Like `parseInteger`, but fails with the given reply if the argument is invalid or below `min`. */
+export function parseIntegerAtLeast(text: Uint8Array, min: number, failure: Reply): number {
+  const value = parseInt64(text);
+  if (value === undefined || value < BigInt(min)) throw new ReplyError(failure);
+  return Math.min(Number.MAX_SAFE_INTEGER, Number(value));
+}
+
+const NOT_POSITIVE = err("value is out of range, must be positive");
+
+/** Parses the count argument of a pop command. */
+export const parseCount = (text: Uint8Array): number => parseIntegerAtLeast(text, 0, NOT_POSITIVE);
+
+interface ScanOptions {
+  readonly cursor: number;
+  readonly pattern: Uint8Array | undefined;
+  readonly count: number;
+}
+
+/** Parses the arguments of HSCAN, SSCAN and ZSCAN. */
+export function scanOptions(args: readonly Uint8Array[]): ScanOptions {
+  const cursor = latin1(arg(args, 1));
+  if (!/^\d{1,20}$/.test(cursor) || BigInt(cursor) >= 2n ** 64n) throw new ReplyError(INVALID_CURSOR);
+  let pattern: Uint8Array | undefined;
+  let count = COUNT_DEFAULT;
+  for (let at = 2; at < args.length; at += 2) {
+    const option = word(arg(args, at));
+    if (at + 1 === args.length) throwSyntaxError();
+    if (option === "match") pattern = arg(args, at + 1);
+    else if (option === "count") count = parseInteger(arg(args, at + 1));
+    else throwSyntaxError();
+    if (count < 1) throwSyntaxError();
+  }
+  if (pattern !== undefined && pattern.length > PATTERN_BYTES_MAX) throw new ReplyError(PATTERN_TOO_LONG);
+  return { cursor: Number(cursor), pattern, count };
+}
+
+/**
+ * Returns a batch of members and the next cursor, which is the hash of the next member. Hashes never change, so a
+ * member that exists throughout the scan is returned regardless of other writes. Members with the same hash are always
+ * in the same batch.
+ */
+export function scanMembers(
+  value: Collection | undefined,
+  args: readonly Uint8Array[],
+  tree: Tree | undefined,
+  visit: (tree: Tree, items: ReplyItems) => void,
+): Reply {
+  const { cursor, pattern, count } = scanOptions(args);
+  const found = new ReplyItems();
+  if (value === undefined || tree === undefined || cursor >= CURSOR_END) return array([bulkText("0"), array([])]);
+  const glob = pattern === undefined ? undefined : new Glob(latin1(pattern));
+  tree.seek(cursorKey(cursor), new Uint8Array(0));
+  let exists = tree.moveToElement();
+  let last = -1;
+  for (let examined = 0; exists; examined += 1) {
+    const hash = hashAt(tree.key);
+    if (examined >= count && hash !== last) return array([bulkText(String(hash)), array(found.items)]);
+    last = hash;
+    if (glob === undefined || glob.matches(latin1(tree.tail))) visit(tree, found);
+    if (glob !== undefined) value.context.charge(glob.steps);
+    if (glob !== undefined) glob.steps = 0;
+    exists = tree.next();
+  }
+  return array([bulkText("0"), array(found.items)]);
+}
+
+/** Like `scanMembers`, for a single page that is not in hash order. It ignores the cursor and returns all members. */
+export function scanWhole(
+  value: Collection | undefined,
+  args: readonly Uint8Array[],
+  tree: Tree | undefined,
+  visit: (tree: Tree, items: ReplyItems) => void,
+): Reply {
+  const { pattern } = scanOptions(args);
+  const found = new ReplyItems();
+  const glob = pattern === undefined ? undefined : new Glob(latin1(pattern));
+  for (let exists = tree?.seekAt(0); tree !== undefined && exists; exists = tree.next()) {
+    if (glob === undefined || glob.matches(latin1(tree.tail))) visit(tree, found);
+  }
+  if (glob !== undefined) value?.context.charge(glob.steps);
+  return array([bulkText("0"), array(found.items)]);
+}
+
+function cursorKey(cursor: number): Uint8Array {
+  const key = new Uint8Array(6);
+  for (let i = 5, left = cursor; i >= 0; i -= 1, left = Math.floor(left / 256)) key[i] = left % 256;
+  return key;
+}
+
+function hashAt(key: Uint8Array): number {
+  let hash = 0;
+  for (let i = 0; i < 6; i += 1) hash = hash * 256 + (key[i] as number);
+  return hash;
+}
+
+/**
+ * Returns `wanted` distinct indexes below `size` in ascending order, sampled uniformly with Floyd's algorithm. Returns
+ * all indexes if `wanted` is at least `size`.
+ */
+function drawIndexes(value: Collection, size: number, wanted: number): Uint32Array {
+  if (wanted >= size) return Uint32Array.from({ length: size }, (_, index) => index);
+  const { values } = value.context;
+  const drawn = new Set<number>();
+  for (let top = size - wanted; top < size; top += 1) {
+    const index = Math.floor(values.random() * (top + 1));
+    drawn.add(drawn.has(index) ? top : index);
+  }
+  return Uint32Array.from(drawn).sort();
+}
+
+/**
+ * Calls `visit` with the cursor at each of `count` random members. A positive count selects distinct members, in tree
+ * order. A negative count samples with replacement.
+ */
+export function eachRandom(value: Collection, tree: Tree, count: number, visit: () => void): void {
+  if (count < 0) {
+    for (let left = Math.min(-count, RANDOM_MAX); left > 0; left -= 1) {
+      tree.seekAt(Math.floor(value.context.values.random() * tree.count));
+      visit();
+    }
+    return;
+  }
+  let before: number | undefined;
+  for (const index of drawIndexes(value, tree.count, count)) {
+    if (before === undefined) tree.seekAt(index);
+    else tree.skip(index - before);
+    before = index;
+    visit();
+  }
+}
+
+/** The maximum number of random members. More would not fit into a reply. */
+export const RANDOM_MAX = 600_000;

@@ -1,0 +1,209 @@
+import { copyPart, digitsOf, putDigits, REPLY_BYTES_MAX } from "../../../base/index.ts";
+import type { Cursor } from "../../../storage/btree/index.ts";
+import { PackedEntries, PackedItems } from "../packed.ts";
+import { REPLY_OVERHEAD_BYTES } from "../replies.ts";
+import type { Reply } from "../types.ts";
+import { REPLY_TOO_LARGE, ReplyError } from "./collection.ts";
+
+/** Replies share buffers of this size, because allocating one per reply would cost more than filling it. */
+const BUFFER_BYTES = 64 * 1024;
+/** A longer value is not copied. The reply references its bytes instead. */
+const COPIED_BYTES_MAX = 32 * 1024;
+/** The maximum framing of a bulk string: `$`, up to 10 digits, and two CRLFs. */
+const BULK_BYTES = 15;
+
+const CR = 0x0d;
+const LF = 0x0a;
+const DOLLAR = 0x24;
+const STAR = 0x2a;
+const MINUS = 0x2d;
+const DIGIT_ZERO = 0x30;
+const ONE = 0x31;
+
+const NOTHING: readonly Uint8Array[] = [];
+
+/**
+ * Encodes the items of a reply as RESP directly from the pages, without allocating an object per item. Commands run one
+ * at a time, so they share one instance. A command owns it from `begin` until it calls `items` or `entries`, or aborts.
+ */
+class Packer {
+  #raw: Uint8Array = new Uint8Array(BUFFER_BYTES);
+  /** The start of the current reply. Earlier bytes belong to finished replies and are never overwritten. */
+  #from = 0;
+  #at = 0;
+  #finishedParts: Uint8Array[] | undefined;
+  #replyBytes = 0;
+  #isOfResp2 = false;
+
+  begin(): void {
+    this.#at = this.#from;
+    this.#finishedParts = undefined;
+    this.#replyBytes = 0;
+    this.#isOfResp2 = false;
+  }
+
+  items(type: "array" | "set", count: number): Reply {
+    return new PackedItems(
+      type,
+      count,
+      this.#finishedParts ?? NOTHING,
+      this.#finish(),
+      this.#isOfResp2,
+      this.#replyBytes,
+    );
+  }
+
+  /** Finishes a map, or a list of member and score `pairs`. `count` includes both items of each entry. */
+  entries(type: "map" | "pairs", count: number): Reply {
+    const isOfResp2 = type === "pairs";
+    return new PackedEntries(type, count, this.#finishedParts ?? NOTHING, this.#finish(), isOfResp2, this.#replyBytes);
+  }
+
+  #finish(): Uint8Array {
+    const bytes = this.#raw.subarray(this.#from, this.#at);
+    this.#from = this.#at;
+    return bytes;
+  }
+
+  /** Ensures space for `bytes` at `#at`, and returns the buffer to write to. */
+  #reserve(bytes: number): Uint8Array {
+    if (this.#at + bytes <= this.#raw.length) return this.#raw;
+    this.#seal();
+    this.#raw = new Uint8Array(BUFFER_BYTES);
+    this.#from = 0;
+    this.#at = 0;
+    return this.#raw;
+  }
+
+  #seal(): void {
+    if (this.#at === this.#from) return;
+    this.#finishedParts ??= [];
+    this.#finishedParts.push(this.#finish());
+  }
+
+  #account(bytes: number): void {
+    this.#replyBytes += REPLY_OVERHEAD_BYTES + bytes;
+    if (this.#replyBytes > REPLY_BYTES_MAX) throw new ReplyError(REPLY_TOO_LARGE);
+  }
+
+  #header(raw: Uint8Array, type: number, value: number): void {
+    const at = this.#at;
+    raw[at] = type;
+    let end = at + 2;
+    if (value < 10) raw[at + 1] = DIGIT_ZERO + value;
+    else end = putDigits(raw, at + 1, digitsOf(value), value);
+    raw[end] = CR;
+    raw[end + 1] = LF;
+    this.#at = end + 2;
+  }
+
+  /** Writes the header of a nested array. */
+  array(length: number): void {
+    this.#account(0);
+    this.#header(this.#reserve(BULK_BYTES), STAR, length);
+  }
+
+  nil(): void {
+    this.#nil(DOLLAR);
+  }
+
+  /** Writes a null array. */
+  nilArray(): void {
+    this.#nil(STAR);
+  }
+
+  #nil(type: number): void {
+    this.#account(0);
+    const raw = this.#reserve(BULK_BYTES);
+    const at = this.#at;
+    raw[at] = type;
+    raw[at + 1] = MINUS;
+    raw[at + 2] = ONE;
+    this.#at = at + 3;
+    this.#endLine(raw);
+    this.#isOfResp2 = true;
+  }
+
+  bulk(bytes: Uint8Array): void {
+    this.from(bytes, 0, bytes.length);
+  }
+
+  /** Writes the range [from, end) of a page as a bulk string. */
+  from(page: Uint8Array, from: number, end: number): void {
+    const length = end - from;
+    this.#account(length);
+    if (length > COPIED_BYTES_MAX) return this.#reference(page.subarray(from, end));
+    const raw = this.#reserve(length + BULK_BYTES);
+    this.#header(raw, DOLLAR, length);
+    const at = this.#at;
+    copyPart(raw, at, page, from, end);
+    this.#at = at + length;
+    this.#endLine(raw);
+  }
+
+  #reference(bytes: Uint8Array): void {
+    this.#header(this.#reserve(BULK_BYTES), DOLLAR, bytes.length);
+    this.#seal();
+    this.#finishedParts?.push(bytes);
+    this.#endLine(this.#reserve(2));
+  }
+
+  #endLine(raw: Uint8Array): void {
+    raw[this.#at] = CR;
+    raw[this.#at + 1] = LF;
+    this.#at += 2;
+  }
+
+  /** Writes the member or field name at the cursor. */
+  tail(tree: Cursor): void {
+    if (tree.locate()) this.from(tree.page, tree.tailFrom, tree.valueFrom);
+    else this.bulk(tree.tail);
+  }
+
+  /** Writes the value at the cursor. */
+  value(tree: Cursor): void {
+    if (tree.locate()) this.from(tree.page, tree.valueFrom, tree.end);
+    else this.bulk(tree.value);
+  }
+
+  /** Writes a score as the shortest text that parses back to the same number. */
+  score(score: number): void {
+    this.#account(0);
+    const size = Math.abs(score);
+    if (Number.isSafeInteger(score)) {
+      const digits = digitsOf(size);
+      const sign = score < 0 ? 1 : 0;
+      const raw = this.#reserve(digits + 1 + BULK_BYTES);
+      this.#header(raw, DOLLAR, digits + sign);
+      if (sign === 1) raw[this.#at] = MINUS;
+      this.#at = putDigits(raw, this.#at + sign, digits, size);
+      this.#endLine(raw);
+    } else this.#text(size === Number.POSITIVE_INFINITY ? (score > 0 ? "inf" : "-inf") : String(score));
+  }
+
+  /** Writes a latin1 string. */
+  #text(text: string): void {
+    const { length } = text;
+    const raw = this.#reserve(length + BULK_BYTES);
+    this.#header(raw, DOLLAR, length);
+    for (let i = 0; i < length; i += 1) raw[this.#at + i] = text.charCodeAt(i);
+    this.#at += length;
+    this.#endLine(raw);
+  }
+
+  /** Writes two integers separated by `-`, as in a stream ID. */
+  numbers(one: number, other: number): void {
+    const digits = digitsOf(one);
+    const otherDigits = digitsOf(other);
+    const length = digits + otherDigits + 1;
+    this.#account(length);
+    const raw = this.#reserve(length + BULK_BYTES);
+    this.#header(raw, DOLLAR, length);
+    const dash = putDigits(raw, this.#at, digits, one);
+    raw[dash] = MINUS;
+    this.#at = putDigits(raw, dash + 1, otherDigits, other);
+    this.#endLine(raw);
+  }
+}
+
+export const packer: Packer = new Packer();

@@ -1,0 +1,131 @@
+import type { Slot } from "../../../base/index.ts";
+import { defineCommands } from "../define.ts";
+import { err } from "../errors.ts";
+import { word } from "../keywords.ts";
+import { array, bulk } from "../replies.ts";
+import { type CommandContext, type CommandSpec, type Handler, NIL_ARRAY, ONE_KEY, type Reply } from "../types.ts";
+import { arg, throwSyntaxError } from "./arguments.ts";
+import { ReplyItems } from "./collection.ts";
+import { parseCount, parseIntegerAtLeast } from "./members.ts";
+import { NUMKEYS_POSITIVE, numkeysLayout, parseNumkeys } from "./numkeys.ts";
+import { scoreOfKey } from "./score.ts";
+import { double, SortedSet } from "./sorted-set.ts";
+import { eachFrom } from "./sorted-set-ranks.ts";
+
+type Args = readonly Uint8Array[];
+
+const COUNT_POSITIVE = err("count should be greater than 0");
+
+export type Pair = readonly [Reply, Reply];
+
+/** Removes and returns up to `count` members with the lowest or highest scores. */
+export function popMembers(set: SortedSet, count: number, isMax: boolean): Pair[] {
+  const { count: size } = set.tree;
+  const taken = Math.min(count, size);
+  const found = new ReplyItems();
+  const entries: Pair[] = [];
+  const { tree } = set;
+  eachFrom(tree, isMax ? size - 1 : 0, taken, isMax ? -1 : 1, () => {
+    const { tail } = tree;
+    found.bulk(tail);
+    entries.push([bulk(tail), double(scoreOfKey(tree.key))]);
+  });
+  set.removeRange(isMax ? size - taken : 0, isMax ? size : taken);
+  if (taken > 0) set.value.save();
+  return entries;
+}
+
+function popCount(args: Args): number | undefined {
+  if (args.length === 1) return undefined;
+  if (args.length > 2) throwSyntaxError();
+  return parseCount(arg(args, 1));
+}
+
+const pop =
+  (isMax: boolean): Handler =>
+  (context, slot, args) => {
+    const count = popCount(args);
+    const set = SortedSet.find(context, slot, arg(args, 0));
+    if (set === undefined) return array([]);
+    const entries = popMembers(set, count ?? 1, isMax);
+    return count === undefined ? array(entries.flat()) : { type: "pairs", entries };
+  };
+
+interface MultiPop {
+  readonly keys: Args;
+  readonly isMax: boolean;
+  readonly count: number;
+}
+
+/** Parses `numkeys key [key ...] MIN|MAX [COUNT count]` at position `at`. */
+export function parseMultiPop(args: Args, at: number): MultiPop {
+  const { keys, end } = parseNumkeys(args, at, NUMKEYS_POSITIVE);
+  const where = end < args.length ? word(arg(args, end)) : "";
+  if (where !== "min" && where !== "max") throwSyntaxError();
+  let count = 1;
+  if (args.length > end + 1) {
+    if (args.length !== end + 3 || word(arg(args, end + 1)) !== "count") throwSyntaxError();
+    count = parseIntegerAtLeast(arg(args, end + 2), 1, COUNT_POSITIVE);
+  }
+  return { keys, isMax: where === "max", count };
+}
+
+export function popFromMany(context: CommandContext, slot: Slot, { keys, isMax, count }: MultiPop): Reply {
+  for (const key of keys) {
+    const set = SortedSet.find(context, slot, key);
+    if (set === undefined) continue;
+    return array([bulk(key), array(popMembers(set, count, isMax).map(array))]);
+  }
+  return NIL_ARRAY;
+}
+
+export const popCommands: readonly CommandSpec[] = defineCommands("sorted-set", [
+  {
+    name: "zpopmin",
+    syntax: "ZPOPMIN key [count]",
+    summary: "Removes and returns the members with the lowest scores.",
+    since: "5.0.0",
+    complexity: "O(M log N) to pop M of N members",
+    opcode: 348,
+    level: 2,
+    arity: -2,
+    flags: ["write", "fast"],
+    keys: ONE_KEY,
+    keyUses: ["RW access delete"],
+    replies: ["array", "pairs"],
+    parse: popCount,
+    run: pop(false),
+  },
+  {
+    name: "zpopmax",
+    syntax: "ZPOPMAX key [count]",
+    summary: "Removes and returns the members with the highest scores.",
+    since: "5.0.0",
+    complexity: "O(M log N) to pop M of N members",
+    opcode: 349,
+    level: 2,
+    arity: -2,
+    flags: ["write", "fast"],
+    keys: ONE_KEY,
+    keyUses: ["RW access delete"],
+    replies: ["array", "pairs"],
+    parse: popCount,
+    run: pop(true),
+  },
+  {
+    name: "zmpop",
+    syntax: "ZMPOP numkeys key [key ...] <MIN | MAX> [COUNT count]",
+    summary: "Pops the members with the lowest or highest scores from the first non-empty sorted set.",
+    since: "7.0.0",
+    complexity: "O(M log N) to pop M of N members",
+    opcode: 350,
+    level: 2,
+    arity: -4,
+    flags: ["write"],
+    keyUses: ["RW access delete"],
+    replies: ["array", "nilArray"],
+    parse: (args) => parseMultiPop(args, 0),
+    ...numkeysLayout(0),
+    run: (context, slot, args) => popFromMany(context, slot, parseMultiPop(args, 0)),
+  },
+]);

@@ -1,0 +1,28 @@
+import type { Slot } from "../../../base/index.ts";
+import { missPage } from "../../../storage/btree/index.ts";
+import { integer } from "../replies.ts";
+import type { CommandContext, Reply } from "../types.ts";
+import { Collection, type CollectionType } from "./collection.ts";
+import { SortedSet } from "./sorted-set.ts";
+import { SORTED_SET } from "./types.ts";
+
+/** Returns an empty collection that will overwrite the key. The key's current value is not read. */
+export function openForOverwrite(
+  context: CommandContext,
+  slot: Slot,
+  key: Uint8Array,
+  type: CollectionType,
+): Collection {
+  if (context.exists(slot, key) === undefined) missPage();
+  return new Collection(context, slot, key, type, null);
+}
+
+/** Stores the set that `fill` builds, or deletes the key if that set is empty. Replies with the number of members. */
+export function storeSet(context: CommandContext, slot: Slot, key: Uint8Array, fill: (set: SortedSet) => void): Reply {
+  const set = new SortedSet(openForOverwrite(context, slot, key, SORTED_SET));
+  fill(set);
+  const { count } = set.tree;
+  if (count > 0) set.value.save();
+  else context.delete(slot, key);
+  return integer(count);
+}

@@ -1,0 +1,163 @@
+import { EMPTY_BYTES, type Slot } from "../../../base/index.ts";
+import { ElementBatch, NO_STORE, type Tree, TreeValue } from "../../../storage/btree/index.ts";
+import { bulkText } from "../replies.ts";
+import type { CommandContext, Reply } from "../types.ts";
+import { type Collection, findCollection, openCollection } from "./collection.ts";
+import { SCORE_KEY_BYTES, scoreKey, scoreOfKey } from "./score.ts";
+import { eachFrom } from "./sorted-set-ranks.ts";
+import { SORTED_SET } from "./types.ts";
+
+export const HASH_BYTES = 6;
+
+/** Turns a batch whose values are score keys into a batch that is keyed by score. The result is not sorted yet. */
+export function inOrderOfScores(members: ElementBatch): ElementBatch {
+  const byScore = new ElementBatch(SCORE_KEY_BYTES, members.count);
+  for (let at = 0; at < members.count; at += 1) byScore.add(members.valueOf(at), members.tailOf(at));
+  return byScore;
+}
+
+/**
+ * The slow path for sorted sets. The score tree is ordered by (score, member). If it has more than one page, a second
+ * tree, the member index, maps members to scores.
+ */
+export class SortedSet {
+  readonly value: Collection;
+  /** The score tree. */
+  readonly tree: Tree;
+
+  constructor(value: Collection) {
+    this.value = value;
+    this.tree = value.tree;
+  }
+
+  #memberIndex(): Tree {
+    return this.value.stored.tree(1);
+  }
+
+  static of(context: CommandContext, slot: Slot, key: Uint8Array): SortedSet {
+    return new SortedSet(openCollection(context, slot, key, SORTED_SET));
+  }
+
+  static find(context: CommandContext, slot: Slot, key: Uint8Array): SortedSet | undefined {
+    const value = findCollection(context, slot, key, SORTED_SET);
+    return value === undefined ? undefined : new SortedSet(value);
+  }
+
+  /** The member index, or undefined if the set is too small to have one. */
+  get byMember(): Tree | undefined {
+    return this.value.stored.countOf(1) > 0 ? this.#memberIndex() : undefined;
+  }
+
+  scoreOf(member: Uint8Array): number | undefined {
+    const { byMember } = this;
+    if (byMember === undefined) return this.tree.seekTail(member) ? scoreOfKey(this.tree.key) : undefined;
+    return this.value.seek(member, byMember) ? scoreOfKey(byMember.value) : undefined;
+  }
+
+  /** Sets a member's score. Call it after `scoreOf`, with that result as `before`. */
+  set(member: Uint8Array, score: number, before: number | undefined): void {
+    const key = scoreKey(score);
+    // `scoreOf` left the cursor of the member index at the member or at its insertion point.
+    const { byMember } = this;
+    if (byMember !== undefined) {
+      if (before !== undefined) byMember.replace(key);
+      else this.value.insert(member, key, byMember);
+    }
+    if (before !== undefined) this.#removeFromTree(member, before);
+    this.tree.seek(key, member);
+    this.tree.insert(key, member, EMPTY_BYTES);
+    this.#syncMemberIndex();
+  }
+
+  /** Removes a member. Call it after `scoreOf` has found the member. */
+  delete(member: Uint8Array, score: number): void {
+    this.byMember?.remove();
+    this.#removeFromTree(member, score);
+    this.#syncMemberIndex();
+  }
+
+  #removeFromTree(member: Uint8Array, score: number): void {
+    this.tree.seek(scoreKey(score), member);
+    this.tree.remove();
+  }
+
+  /** Removes the members with ranks in [from, to), and returns their number. */
+  removeRange(from: number, to: number): number {
+    const count = Math.min(to, this.tree.count) - from;
+    if (count <= 0) return 0;
+    if (count > this.tree.count / 2) {
+      // Rebuilding the member index from the remaining members is cheaper than removing the others from it.
+      this.#memberIndex().clear();
+    } else if (this.byMember !== undefined) {
+      const removedMembers = new ElementBatch(HASH_BYTES, count);
+      eachFrom(this.tree, from, count, 1, () => {
+        const { tail } = this.tree;
+        removedMembers.add(this.value.hash(tail), tail);
+      });
+      this.#memberIndex().removeAll(removedMembers, removedMembers.sorted());
+    }
+    this.tree.removeRange(from, to);
+    this.#syncMemberIndex();
+    return count;
+  }
+
+  /** Removes members, which must exist. The batch must be keyed by score and be in the set's order. */
+  removeAll(members: ElementBatch): void {
+    if (members.count === 0) return;
+    const { byMember } = this;
+    if (byMember !== undefined) {
+      const hashed = new ElementBatch(HASH_BYTES, members.count);
+      for (let at = 0; at < members.count; at += 1) {
+        const member = members.tailOf(at);
+        hashed.add(this.value.hash(member), member);
+      }
+      byMember.removeAll(hashed, hashed.sorted());
+    }
+    this.tree.removeAll(members, members.asGiven());
+    this.#syncMemberIndex();
+  }
+
+  /** Builds the member index when the score tree grows beyond one page, and drops it when the tree shrinks to one. */
+  #syncMemberIndex(): void {
+    if (this.tree.isLeaf) {
+      if (this.#memberIndex().count > 0) this.#memberIndex().clear();
+    } else if (this.#memberIndex().count === 0) this.#fillMemberIndex(this.#memberIndex());
+  }
+
+  #fillMemberIndex(to: Tree): void {
+    const { tree } = this;
+    const members = new ElementBatch(HASH_BYTES, tree.count, SCORE_KEY_BYTES);
+    for (let exists = tree.seekAt(0); exists; exists = tree.next()) {
+      const { tail } = tree;
+      members.add(this.value.hash(tail), tail, tree.key);
+    }
+    to.fill(members, members.sorted());
+  }
+
+  /** A read-only tree of all members in hash order, with their scores as values. */
+  get inHashOrder(): Tree {
+    if (this.byMember !== undefined) return this.byMember;
+    const tree = new TreeValue(SORTED_SET.shapes.slice(1), undefined, NO_STORE, this.value.slot).tree(0);
+    this.#fillMemberIndex(tree);
+    return tree;
+  }
+
+  /** Fills an empty set from a batch that is in hash order and has scores as values. */
+  fill(members: ElementBatch): void {
+    const byScore = inOrderOfScores(members);
+    this.tree.fill(byScore, byScore.sorted());
+    if (!this.tree.isLeaf) this.#memberIndex().fill(members, members.asGiven());
+  }
+
+  /** Fills an empty set from a batch that is keyed by score and may be in any order. */
+  fillByScore(members: ElementBatch): void {
+    this.tree.fill(members, members.sorted());
+    this.#syncMemberIndex();
+  }
+}
+
+export const double = (value: number): Reply => ({ type: "double", value });
+
+/** Returns a score as a bulk string, for the replies in which Redis never uses the double type. */
+export const scoreText = (score: number): Reply =>
+  bulkText(Number.isFinite(score) ? String(score) : score > 0 ? "inf" : "-inf");

@@ -1,0 +1,32 @@
+/**
+ * Cost estimates, which admission control, batching and prefetching use before a command runs. They never decide what a
+ * command does, so they may be tuned freely. Limits on a running command are enforced by `CommandContext.charge`
+ * instead.
+ */
+
+import { type CommandSpec, type CostEstimate, type KeyPositions, NO_KEYS } from "./types.ts";
+import { keysAt } from "./validate.ts";
+
+/** The `workAtMost` of a command whose work does not depend on the length of its values. */
+export const NO_WORK = (): number => 0;
+
+/** The cost of a command that only replaces or deletes keys, or reads only their metadata. */
+export const READS_NO_VALUE: CostEstimate = { values: NO_KEYS };
+/**
+ * The cost of a command that replies with a view of a value, or with a small part of it, without scanning or copying.
+ */
+export const RETURNS_VIEW: CostEstimate = { workAtMost: NO_WORK };
+
+/** Returns the positions of the keys whose values a command reads. The command must not be a transaction. */
+export function valueKeyPositions({ cost, keys }: CommandSpec, args: readonly Uint8Array[]): KeyPositions {
+  const { values = keys } = cost;
+  return typeof values === "function" ? values(args) : values;
+}
+
+/** Returns the keys whose values a command reads. The command must not be a transaction. */
+export const valueKeysOf = (spec: CommandSpec, args: readonly Uint8Array[]): readonly Uint8Array[] =>
+  keysAt(valueKeyPositions(spec, args), args);
+
+/** Returns true if a command reads the value of a key at a fixed position. */
+export const readsValues = (spec: CommandSpec, args: readonly Uint8Array[]): boolean =>
+  valueKeyPositions(spec, args).first !== 0;

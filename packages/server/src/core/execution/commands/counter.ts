@@ -1,0 +1,147 @@
+import { latin1Bytes, type Slot } from "../../base/index.ts";
+import { addDecimals, decimalText, parseDecimal, rangeAt, ZERO } from "./decimal.ts";
+import { defineCommands } from "./define.ts";
+import { err, NOT_AN_INTEGER } from "./errors.ts";
+import { exact, INT64_MIN, isInt64, parseInt64, parseShortInteger, parseWhole } from "./integer-text.ts";
+import { bulk } from "./replies.ts";
+import { isString, putString, WRONG_TYPE } from "./string-row.ts";
+import { type CommandContext, type CommandSpec, NOT_RESIDENT, ONE_KEY, type Reply } from "./types.ts";
+
+type Answer = Reply | typeof NOT_RESIDENT;
+
+const WOULD_OVERFLOW = err("increment or decrement would overflow");
+const DECREMENT_WOULD_OVERFLOW = err("decrement would overflow");
+const NOT_A_FLOAT = err("value is not a valid float");
+const NOT_FINITE = err("increment would produce NaN or Infinity");
+
+/** Adds to a counter and keeps its TTL. A missing key counts as 0. */
+function add(context: CommandContext, slot: Slot, keyBytes: Uint8Array, by: number | bigint): Answer {
+  const key = keyBytes;
+  const row = context.get(slot, key);
+  if (row === undefined) return NOT_RESIDENT;
+  if (!isString(row)) return WRONG_TYPE;
+  const expiresAtMs = row === null ? 0 : row.expiresAtMs;
+  const before = row === null ? 0 : parseShortInteger(row.payload);
+  if (typeof by === "number" && !Number.isNaN(before)) {
+    // Both operands have at most 15 digits, so their sum is exact.
+    const sum = before + by;
+    putString(context, slot, key, latin1Bytes(String(sum)), expiresAtMs);
+    return { type: "integer", value: sum };
+  }
+  const large = row === null ? 0n : parseInt64(row.payload);
+  if (large === undefined) return NOT_AN_INTEGER;
+  const sum = large + BigInt(by);
+  if (!isInt64(sum)) return WOULD_OVERFLOW;
+  putString(context, slot, key, latin1Bytes(String(sum)), expiresAtMs);
+  return { type: "integer", value: exact(sum) };
+}
+
+function addFloat(context: CommandContext, slot: Slot, args: readonly Uint8Array[]): Answer {
+  const key = args[0] as Uint8Array;
+  const row = context.get(slot, key);
+  if (row === undefined) return NOT_RESIDENT;
+  if (!isString(row)) return WRONG_TYPE;
+  const range = rangeAt(context.level);
+  const before = row === null ? ZERO : parseDecimal(row.payload, range);
+  const by = parseDecimal(args[1] as Uint8Array, range);
+  if (before === undefined || by === undefined) return NOT_A_FLOAT;
+  if (before === "infinite" || by === "infinite") return NOT_FINITE;
+  const sum = decimalText(addDecimals(before, by), range);
+  if (sum === undefined) return NOT_FINITE;
+  const payload = latin1Bytes(sum);
+  putString(context, slot, key, payload, row === null ? 0 : row.expiresAtMs);
+  return bulk(payload);
+}
+
+/** Commands on strings that hold numbers. */
+export const counterCommands: readonly CommandSpec[] = defineCommands("string", [
+  {
+    name: "incr",
+    syntax: "INCR key",
+    summary: "Adds 1 to a 64-bit integer and returns the result.",
+    since: "1.0.0",
+    complexity: "O(1)",
+    opcode: 20,
+    level: 1,
+    arity: 2,
+    flags: ["write", "denyoom", "fast"],
+    keys: ONE_KEY,
+    keyUses: ["RW access update"],
+    replies: ["integer"],
+    run: (context, slot, args) => add(context, slot, args[0] as Uint8Array, 1),
+  },
+  {
+    name: "decr",
+    syntax: "DECR key",
+    summary: "Subtracts 1 from a 64-bit integer and returns the result.",
+    since: "1.0.0",
+    complexity: "O(1)",
+    opcode: 21,
+    level: 1,
+    arity: 2,
+    flags: ["write", "denyoom", "fast"],
+    keys: ONE_KEY,
+    keyUses: ["RW access update"],
+    replies: ["integer"],
+    run: (context, slot, args) => add(context, slot, args[0] as Uint8Array, -1),
+  },
+  {
+    name: "incrby",
+    syntax: "INCRBY key increment",
+    summary: "Adds a number to a 64-bit integer and returns the result.",
+    since: "1.0.0",
+    complexity: "O(1)",
+    opcode: 22,
+    level: 1,
+    arity: 3,
+    flags: ["write", "denyoom", "fast"],
+    keys: ONE_KEY,
+    keyUses: ["RW access update"],
+    replies: ["integer"],
+    check: (args) => (parseWhole(args[1] as Uint8Array) === undefined ? NOT_AN_INTEGER : undefined),
+    run(context, slot, args) {
+      const by = parseWhole(args[1] as Uint8Array);
+      return by === undefined ? NOT_AN_INTEGER : add(context, slot, args[0] as Uint8Array, by);
+    },
+  },
+  {
+    name: "decrby",
+    syntax: "DECRBY key decrement",
+    summary: "Subtracts a number from a 64-bit integer and returns the result.",
+    since: "1.0.0",
+    complexity: "O(1)",
+    opcode: 23,
+    level: 1,
+    arity: 3,
+    flags: ["write", "denyoom", "fast"],
+    keys: ONE_KEY,
+    keyUses: ["RW access update"],
+    replies: ["integer"],
+    check(args) {
+      const by = parseWhole(args[1] as Uint8Array);
+      if (by === undefined) return NOT_AN_INTEGER;
+      // The negation of the smallest 64-bit integer overflows.
+      return by === INT64_MIN ? DECREMENT_WOULD_OVERFLOW : undefined;
+    },
+    run(context, slot, args) {
+      const by = parseWhole(args[1] as Uint8Array);
+      return by === undefined ? NOT_AN_INTEGER : add(context, slot, args[0] as Uint8Array, -by);
+    },
+  },
+  {
+    name: "incrbyfloat",
+    syntax: "INCRBYFLOAT key increment",
+    summary: "Adds to a decimal number with exact arithmetic and returns the result, with at most 17 decimal places.",
+    since: "2.6.0",
+    complexity: "O(1)",
+    opcode: 24,
+    level: 1,
+    arity: 3,
+    flags: ["write", "denyoom", "fast"],
+    keys: ONE_KEY,
+    keyUses: ["RW access update"],
+    replies: ["bulk"],
+    check: (args) => (parseDecimal(args[1] as Uint8Array) === undefined ? NOT_A_FLOAT : undefined),
+    run: addFloat,
+  },
+]);

@@ -1,0 +1,57 @@
+import { DATABASES, databaseOf } from "../../base/index.ts";
+import { newRow } from "../../storage/store/index.ts";
+import { copyValue } from "./collections/copy.ts";
+import { defineCommands } from "./define.ts";
+import { err, NOT_AN_INTEGER } from "./errors.ts";
+import { parseInt64 } from "./integer-text.ts";
+import { slotFor } from "./slots.ts";
+import { type CommandSpec, NOT_RESIDENT, ONE, ONE_KEY, type Reply, ZERO } from "./types.ts";
+
+/** From this format level on, databases other than 0 exist. */
+export const LEVEL_OF_DATABASES = 2;
+
+export const SAME_OBJECTS: Reply = err("source and destination objects are the same");
+const OUT_OF_RANGE = err("DB index is out of range");
+
+/** Parses a database number, or returns an error. */
+export function databaseNamed(arg: Uint8Array): number | Reply {
+  const number = parseInt64(arg);
+  if (number === undefined) return NOT_AN_INTEGER;
+  return number < 0n || number >= DATABASES ? OUT_OF_RANGE : Number(number);
+}
+
+export const databaseCommands: readonly CommandSpec[] = defineCommands("generic", [
+  {
+    name: "move",
+    syntax: "MOVE key database",
+    summary: "Moves a key to another database, unless the key already exists there.",
+    since: "1.0.0",
+    complexity: "O(N) for a string of N bytes",
+    opcode: 199,
+    level: 2,
+    arity: 3,
+    flags: ["write", "fast"],
+    keys: ONE_KEY,
+    keyUses: ["RW access update"],
+    replies: ["integer"],
+    check(args) {
+      const database = databaseNamed(args[1] as Uint8Array);
+      return typeof database === "number" ? undefined : database;
+    },
+    run(context, slot, args) {
+      const key = args[0] as Uint8Array;
+      const to = context.slotIn(databaseNamed(args[1] as Uint8Array) as number, slot);
+      if (databaseOf(to) === databaseOf(slot)) return SAME_OBJECTS;
+      const row = context.get(slot, key);
+      const target = context.head(to, key);
+      if (row === undefined || target === undefined) return NOT_RESIDENT;
+      if (row === null || target !== null) return ZERO;
+      // A collection's pages are stored under its database, so they have to be copied.
+      const moved = copyValue(context, slotFor(slot, key), row, slotFor(to, key));
+      if (moved === undefined) return NOT_RESIDENT;
+      context.put(to, key, newRow(moved.kind, moved.expiresAtMs, context.version, moved.payload));
+      context.delete(slot, key);
+      return ONE;
+    },
+  },
+]);

@@ -1,0 +1,133 @@
+/** Turns the declaration of a command into its `CommandSpec`. docs/inside/adding.md explains how to add a command. */
+
+import { abortable, toCheck } from "./collections/collection.ts";
+import { READS_NO_VALUE } from "./costs.ts";
+import { FAMILIES, type FamilyName } from "./families.ts";
+import { type CommandSpec, NO_KEYS, type ReplyType } from "./types.ts";
+
+type Mandatory<Field extends keyof CommandSpec> = Required<Pick<CommandSpec, Field>>;
+type Optional<Field extends keyof CommandSpec> = Partial<Pick<CommandSpec, Field>>;
+
+/** A level written as a number. `LEVEL_NEWEST` does not have this type, because a command's level must never change. */
+export type FixedLevel = 1 | 2 | 3;
+
+/** Where a command's keys are among its arguments. */
+export type KeyLayout = Mandatory<"keys"> & Optional<"keysIn" | "keyCount" | "keyWord">;
+
+type ClientCommand = Mandatory<"name" | "syntax" | "summary" | "since" | "arity" | "flags"> &
+  Optional<"aclCategories" | "tips">;
+
+/** A command that runs on a shard. If it has the flag "write", it is replicated through the shard's log. */
+export type ShardCommand = ClientCommand &
+  KeyLayout &
+  Mandatory<"complexity" | "opcode" | "keyUses" | "replies" | "run"> &
+  Optional<
+    "levelWith" | "shownFlags" | "hidesKeys" | "blocks" | "check" | "checkFromLevel3" | "cost" | "isReplyOwn"
+  > & {
+    readonly level: FixedLevel;
+    /** An alternative to `check`: a function that parses the arguments, and throws a `Refusal` if they are invalid. */
+    readonly parse?: (args: readonly Uint8Array[]) => unknown;
+  };
+
+/** A command that the client's node handles itself. `connection/handlers/local-commands.ts` finds its handler by name. */
+export type NodeCommand = ClientCommand &
+  Optional<"complexity" | "keys" | "keyUses" | "replies" | "channels" | "waits"> & {
+    readonly opcode?: never;
+    readonly run?: never;
+    readonly subcommands?: readonly CommandDeclaration[];
+  };
+
+export type CommandDeclaration = ShardCommand | NodeCommand;
+
+/** A command that nodes send to shards. Clients cannot name it, so it has no documentation and no ACL category. */
+export type InternalCommand = Mandatory<"name" | "opcode" | "arity" | "flags" | "keys"> &
+  Optional<"keysIn" | "hidesKeys" | "commandsIn" | "check" | "run" | "isOnCollection"> & { readonly level: FixedLevel };
+
+/** Declares the commands of one family. `table.ts` must list the result. */
+export const defineCommands = (family: FamilyName, declarations: readonly CommandDeclaration[]): CommandSpec[] =>
+  declarations.map((declaration) => defineCommand(family, declaration));
+
+/** Declares a single command, for code that needs to refer to its spec. */
+export function defineCommand(family: FamilyName, declaration: CommandDeclaration): CommandSpec {
+  if (declaration.opcode !== undefined) return defineShardCommand(family, declaration);
+  const { subcommands, ...fields } = declaration;
+  const inherited = declaration.aclCategories ?? [];
+  const defineSubcommand = (sub: CommandDeclaration): CommandSpec =>
+    defineCommand(family, { ...sub, aclCategories: [...inherited, ...(sub.aclCategories ?? [])] });
+  return createSpec({
+    ...fields,
+    family,
+    ...(subcommands !== undefined && { subcommands: subcommands.map(defineSubcommand) }),
+  });
+}
+
+export const defineInternalCommand = (declaration: InternalCommand): CommandSpec =>
+  createSpec({ ...declaration, family: "internal" });
+
+/** Returns the declaration of a container's HELP subcommand, whose reply is generated from the other subcommands. */
+export const helpCommand = (container: string, since: string): NodeCommand => ({
+  name: `${container}|help`,
+  syntax: `${container.toUpperCase()} HELP`,
+  summary: "Lists the subcommands.",
+  since,
+  arity: 2,
+  flags: ["loading", "stale"],
+});
+
+/** These replies contain no bytes, so they cannot refer to a page. */
+const REPLIES_WITHOUT_BYTES: readonly ReplyType[] = ["integer", "simple", "nil", "nilArray", "double"];
+
+function defineShardCommand(family: FamilyName, { parse, ...fields }: ShardCommand): CommandSpec {
+  return createSpec({
+    ...fields,
+    family,
+    ...(parse !== undefined && { check: toCheck(parse) }),
+    ...(FAMILIES[family].isCollection === true && {
+      run: abortable(fields.run),
+      isOnCollection: true,
+      isReplyOwn: fields.isReplyOwn ?? fields.replies.every((type) => REPLIES_WITHOUT_BYTES.includes(type)),
+    }),
+  });
+}
+
+/**
+ * Fills in the defaults. Every spec is created by this one object literal, so all specs have the same hidden class in
+ * V8. Each request reads about a dozen fields of its spec, and those reads stay monomorphic.
+ */
+function createSpec(fields: Mandatory<"name" | "family" | "arity" | "flags"> & Partial<CommandSpec>): CommandSpec {
+  const { values, workAtMost, growth } = fields.cost ?? (fields.family === "internal" ? READS_NO_VALUE : {});
+  return {
+    name: fields.name,
+    family: fields.family,
+    syntax: fields.syntax ?? "",
+    summary: fields.summary ?? "",
+    since: fields.since ?? "",
+    complexity: fields.complexity,
+    opcode: fields.opcode ?? 0,
+    level: fields.level ?? 1,
+    levelWith: fields.levelWith,
+    arity: fields.arity,
+    flags: fields.flags,
+    shownFlags: fields.shownFlags,
+    aclCategories: fields.aclCategories ?? [],
+    keys: fields.keys ?? NO_KEYS,
+    keysIn: fields.keysIn,
+    keyCount: fields.keyCount,
+    keyWord: fields.keyWord,
+    keyUses: fields.keyUses ?? [],
+    hidesKeys: fields.hidesKeys,
+    channels: fields.channels,
+    replies: fields.replies ?? [],
+    cost: { values, workAtMost, growth },
+    tips: fields.tips,
+    subcommands: fields.subcommands,
+    commandsIn: fields.commandsIn,
+    blocks: fields.blocks,
+    waits: fields.waits,
+    check: fields.check,
+    checkFromLevel3: fields.checkFromLevel3,
+    run: fields.run,
+    isReplyOwn: fields.isReplyOwn,
+    isOnCollection: fields.isOnCollection,
+  } satisfies Record<keyof CommandSpec, unknown> as CommandSpec;
+}

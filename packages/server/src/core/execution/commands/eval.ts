@@ -1,0 +1,221 @@
+import { assert, latin1, latin1Bytes, type Slot } from "../../base/index.ts";
+import { defineCommands, defineInternalCommand, type KeyLayout, type ShardCommand } from "./define.ts";
+import { err, NOT_AN_INTEGER } from "./errors.ts";
+import { parseInt64 } from "./integer-text.ts";
+import { array, integer } from "./replies.ts";
+import {
+  type CommandContext,
+  type CommandSpec,
+  type Handler,
+  NO_KEYS,
+  type NOT_RESIDENT,
+  OK,
+  type Reply,
+} from "./types.ts";
+
+const TOO_MANY_KEYS = err("Number of keys can't be greater than number of args");
+const NEGATIVE_KEYS = err("Number of keys can't be negative");
+
+/** Validates the arguments `script numkeys [key ...] [argument ...]`. */
+function check([, count, ...rest]: readonly Uint8Array[]): Reply | undefined {
+  const keys = parseInt64(count as Uint8Array);
+  if (keys === undefined) return NOT_AN_INTEGER;
+  if (keys > BigInt(rest.length)) return TOO_MANY_KEYS;
+  return keys < 0n ? NEGATIVE_KEYS : undefined;
+}
+
+/** Returns the index after the last key. The arguments must have passed `check`. */
+const keysEnd = (args: readonly Uint8Array[]): number => 2 + Number(parseInt64(args[1] as Uint8Array));
+
+interface Kind {
+  readonly bySha: boolean;
+  readonly readOnly: boolean;
+}
+
+const EVAL: Kind = { bySha: false, readOnly: false };
+const EVALSHA: Kind = { bySha: true, readOnly: false };
+const EVAL_RO: Kind = { bySha: false, readOnly: true };
+const EVALSHA_RO: Kind = { bySha: true, readOnly: true };
+
+function run(
+  { bySha, readOnly }: Kind,
+  context: CommandContext,
+  slot: Slot,
+  args: readonly Uint8Array[],
+  rules: string | undefined,
+): Reply | typeof NOT_RESIDENT {
+  const end = keysEnd(args);
+  const script = args[0] as Uint8Array;
+  return context.scripts.run(context, slot, {
+    script,
+    bySha,
+    readOnly,
+    keys: args.slice(2, end),
+    args: args.slice(end),
+    rules,
+  });
+}
+
+const scriptCommand = (kind: Kind): KeyLayout & Pick<ShardCommand, "shownFlags" | "hidesKeys" | "check" | "run"> => ({
+  keys: NO_KEYS,
+  keysIn: (args) => args.slice(2, keysEnd(args)),
+  keyCount: 2,
+  shownFlags: [
+    ...(kind.readOnly ? ["readonly"] : []),
+    "noscript",
+    "stale",
+    "skip_monitor",
+    "no_mandatory_keys",
+    "movablekeys",
+  ],
+  hidesKeys: true,
+  check,
+  run: (context, slot, args) => run(kind, context, slot, args, undefined),
+});
+
+/** The commands that run scripts. */
+export const evalCommands: readonly CommandSpec[] = defineCommands("scripting", [
+  {
+    name: "eval",
+    syntax: "EVAL script numkeys [key ...] [argument ...]",
+    summary: "Runs a Lua script atomically. The script may use any key of the shard that holds its declared keys.",
+    since: "2.6.0",
+    complexity: "Depends on the script",
+    opcode: 204,
+    level: 2,
+    arity: -3,
+    flags: ["write", "denyoom", "noscript"],
+    keyUses: ["RW access update"],
+    replies: ["simple", "bulk", "nil", "integer", "array", "map", "set", "double", "boolean", "verbatim", "bigNumber"],
+    ...scriptCommand(EVAL),
+  },
+  {
+    name: "evalsha",
+    syntax: "EVALSHA sha1 numkeys [key ...] [argument ...]",
+    summary: "Works like EVAL, but runs a script that SCRIPT LOAD or EVAL has cached.",
+    since: "2.6.0",
+    complexity: "Depends on the script",
+    opcode: 205,
+    level: 2,
+    arity: -3,
+    flags: ["write", "denyoom", "noscript"],
+    keyUses: ["RW access update"],
+    replies: ["simple", "bulk", "nil", "integer", "array", "map", "set", "double", "boolean", "verbatim", "bigNumber"],
+    ...scriptCommand(EVALSHA),
+  },
+  {
+    name: "eval_ro",
+    syntax: "EVAL_RO script numkeys [key ...] [argument ...]",
+    summary: "Runs a read-only Lua script. This is faster than EVAL, because nothing is written to the log.",
+    since: "7.0.0",
+    complexity: "Depends on the script",
+    opcode: 206,
+    level: 2,
+    arity: -3,
+    flags: ["readonly", "noscript"],
+    keyUses: ["RO access"],
+    replies: ["simple", "bulk", "nil", "integer", "array", "map", "set", "double", "boolean", "verbatim", "bigNumber"],
+    ...scriptCommand(EVAL_RO),
+  },
+  {
+    name: "evalsha_ro",
+    syntax: "EVALSHA_RO sha1 numkeys [key ...] [argument ...]",
+    summary: "Works like EVAL_RO, but runs a script that SCRIPT LOAD or EVAL has cached.",
+    since: "7.0.0",
+    complexity: "Depends on the script",
+    opcode: 207,
+    level: 2,
+    arity: -3,
+    flags: ["readonly", "noscript"],
+    keyUses: ["RO access"],
+    replies: ["simple", "bulk", "nil", "integer", "array", "map", "set", "double", "boolean", "verbatim", "bigNumber"],
+    ...scriptCommand(EVALSHA_RO),
+  },
+]);
+
+/** The opcodes of `evalCommands` in decimal, as a restricted script stores them in the log. */
+const KIND_BY_OPCODE: ReadonlyMap<string, Kind> = new Map([
+  ["204", EVAL],
+  ["205", EVALSHA],
+  ["206", EVAL_RO],
+  ["207", EVALSHA_RO],
+]);
+
+const shard = (name: string, opcode: number, arity: number, write: boolean, run: Handler): CommandSpec =>
+  defineInternalCommand({
+    name,
+    opcode,
+    level: 2,
+    arity,
+    flags: [write ? "write" : "readonly", "noscript"],
+    keys: NO_KEYS,
+    keysIn: () => [],
+    run,
+  });
+
+/** The internal commands that SCRIPT sends to each shard. */
+export const scripts: {
+  readonly load: CommandSpec;
+  readonly flush: CommandSpec;
+  readonly exists: CommandSpec;
+  readonly kept: CommandSpec;
+} = {
+  load: shard("script|load", 210, 2, true, (context, _, [text]) => context.scripts.load(text as Uint8Array)),
+  flush: shard("script|flush", 211, 1, true, (context) => {
+    context.scripts.clear();
+    return OK;
+  }),
+  exists: shard("script|exists", 212, -2, false, (context, _, args) =>
+    array(args.map((sha) => integer(context.scripts.has(sha) ? 1 : 0))),
+  ),
+  kept: shard("script|kept", 213, -1, false, (context, _, [behind]) => context.scripts.kept(behind)),
+};
+
+/**
+ * Declares a restricted script. Its arguments are the user's ACL rules, the opcode of the user's command in decimal,
+ * and then the arguments of that command.
+ */
+function restricted(opcode: number, write: boolean): CommandSpec {
+  const kindOf = ([, number]: readonly Uint8Array[]): Kind | undefined => {
+    const kind = KIND_BY_OPCODE.get(latin1(number as Uint8Array));
+    return kind?.readOnly === write ? undefined : kind;
+  };
+  return defineInternalCommand({
+    name: "eval",
+    opcode,
+    level: 2,
+    arity: -5,
+    flags: write ? ["write", "denyoom", "noscript"] : ["readonly", "noscript"],
+    keys: NO_KEYS,
+    keysIn: (args) => args.slice(4, 2 + keysEnd(args.slice(2))),
+    hidesKeys: true,
+    check: (args) => (kindOf(args) === undefined ? err("no such kind of script") : check(args.slice(2))),
+    run: (context, slot, args) => {
+      const kind = kindOf(args);
+      assert(kind !== undefined, "the kind of script was checked before replication");
+      return run(kind, context, slot, args.slice(2), latin1(args[0] as Uint8Array));
+    },
+  });
+}
+
+/**
+ * Wraps one of `evalCommands` and its arguments into the internal command that carries a restricted user's ACL rules.
+ */
+export function restrictedScript(
+  spec: CommandSpec,
+  args: readonly Uint8Array[],
+  rules: string,
+): { readonly spec: CommandSpec; readonly args: readonly Uint8Array[] } {
+  const { write, read } = restrictedScripts;
+  const kind = [latin1Bytes(rules), latin1Bytes(String(spec.opcode))];
+  return { spec: spec.flags.includes("write") ? write : read, args: [...kind, ...args] };
+}
+
+/**
+ * The internal commands for scripts of restricted users. The ACL rules are part of the command, because every replica
+ * must check each call of the script against the same rules.
+ */
+export const restrictedScripts: { readonly write: CommandSpec; readonly read: CommandSpec } = {
+  write: restricted(208, true),
+  read: restricted(209, false),
+};

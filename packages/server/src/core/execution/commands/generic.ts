@@ -1,0 +1,283 @@
+import { bytesEqual, databaseOf, LEVEL_1, type Slot } from "../../base/index.ts";
+import { newRow, RowKind } from "../../storage/store/index.ts";
+import { copyValue } from "./collections/copy.ts";
+import { moveValue } from "./collections/exclusive-id.ts";
+import { READS_NO_VALUE } from "./costs.ts";
+import { databaseNamed, LEVEL_OF_DATABASES, SAME_OBJECTS } from "./databases.ts";
+import { defineCommands } from "./define.ts";
+import { err, NOT_AN_INTEGER, SYNTAX_ERROR } from "./errors.ts";
+import { word } from "./keywords.ts";
+import { integer } from "./replies.ts";
+import { slotFor } from "./slots.ts";
+import { MULTI_SHARD, SUM } from "./tips.ts";
+import {
+  ALL_KEYS,
+  type CommandContext,
+  type CommandSpec,
+  NOT_RESIDENT,
+  OK,
+  ONE,
+  ONE_KEY,
+  type Reply,
+  TWO_KEYS,
+  ZERO,
+} from "./types.ts";
+
+const NO_SUCH_KEY: Reply = err("no such key");
+const NONE: Reply = { type: "simple", text: "none" };
+/** The replies of TYPE. */
+const TYPE_NAMES: Readonly<Record<RowKind, string>> = {
+  [RowKind.string]: "string",
+  [RowKind.hash]: "hash",
+  [RowKind.sortedSet]: "zset",
+  [RowKind.list]: "list",
+  [RowKind.set]: "set",
+  [RowKind.stream]: "stream",
+  [RowKind.page]: "none",
+};
+
+/** Looks up all keys. A command must not change anything before they are all in memory, because it may be run again. */
+function allResident(context: CommandContext, slot: Slot, args: readonly Uint8Array[]): boolean {
+  let resident = true;
+  for (let i = 0; i < args.length; i += 1) {
+    if (context.exists(slot, args[i] as Uint8Array) === undefined) resident = false;
+  }
+  return resident;
+}
+
+function remove(context: CommandContext, slot: Slot, args: readonly Uint8Array[]): Reply | typeof NOT_RESIDENT {
+  if (!allResident(context, slot, args)) return NOT_RESIDENT;
+  let deleted = 0;
+  for (let i = 0; i < args.length; i += 1) {
+    if (context.delete(slot, args[i] as Uint8Array)) deleted += 1;
+  }
+  return integer(deleted);
+}
+
+function countExisting(context: CommandContext, slot: Slot, args: readonly Uint8Array[]): Reply | typeof NOT_RESIDENT {
+  let found = 0;
+  let resident = true;
+  for (let i = 0; i < args.length; i += 1) {
+    const exists = context.exists(slot, args[i] as Uint8Array);
+    if (exists === undefined) resident = false;
+    else if (exists) found += 1;
+  }
+  return resident ? integer(found) : NOT_RESIDENT;
+}
+
+/**
+ * Renames a key and keeps its TTL. With `onlyNew` (RENAMENX), the reply is 0 if the new name is taken and 1 otherwise.
+ */
+function rename(
+  context: CommandContext,
+  slot: Slot,
+  args: readonly Uint8Array[],
+  onlyNew: boolean,
+): Reply | typeof NOT_RESIDENT {
+  const from = args[0] as Uint8Array;
+  const to = args[1] as Uint8Array;
+  const row = context.get(slot, from);
+  const target = context.head(slot, to);
+  if (row === undefined || target === undefined) return NOT_RESIDENT;
+  if (row === null) return NO_SUCH_KEY;
+  if (onlyNew && target !== null) return ZERO;
+  if (!bytesEqual(from, to)) {
+    const [before, after] = [slotFor(slot, from), slotFor(slot, to)];
+    // A collection's pages are stored under the slot of its key, so they must be copied if the slot changes.
+    const moved = before === after ? moveValue(context, before, from, row) : copyValue(context, before, row, after);
+    if (moved === undefined) return NOT_RESIDENT;
+    context.change([
+      { slot, key: to, row: newRow(moved.kind, moved.expiresAtMs, context.version, moved.payload) },
+      { slot, key: from, row: null },
+    ]);
+  }
+  return onlyNew ? ONE : OK;
+}
+
+interface CopyOptions {
+  readonly replaces: boolean;
+  /** Undefined means the database of the source. */
+  readonly database: number | undefined;
+}
+
+/**
+ * Parses the options of COPY, or returns an error. A syntax error takes precedence over a database that is out of
+ * range.
+ */
+function copyOptions(args: readonly Uint8Array[]): CopyOptions | Reply {
+  let replaces = false;
+  let database: number | Reply | undefined;
+  for (let at = 2; at < args.length; at += 1) {
+    const option = word(args[at] as Uint8Array);
+    if (option === "replace") replaces = true;
+    else if (option === "db" && at + 1 < args.length) {
+      at += 1;
+      database = databaseNamed(args[at] as Uint8Array);
+      if (database === NOT_AN_INTEGER) return NOT_AN_INTEGER;
+    } else return SYNTAX_ERROR;
+  }
+  return typeof database === "object" ? database : { replaces, database };
+}
+
+/** Commands on keys of any type. */
+export const genericCommands: readonly CommandSpec[] = defineCommands("generic", [
+  {
+    name: "del",
+    syntax: "DEL key [key ...]",
+    summary: "Deletes keys and returns how many existed.",
+    since: "1.0.0",
+    complexity: "O(N) for N keys",
+    opcode: 3,
+    level: 1,
+    arity: -2,
+    flags: ["write"],
+    keys: ALL_KEYS,
+    keyUses: ["RM delete"],
+    replies: ["integer"],
+    cost: READS_NO_VALUE,
+    tips: [MULTI_SHARD, SUM],
+    run: remove,
+  },
+  {
+    name: "unlink",
+    syntax: "UNLINK key [key ...]",
+    summary: "Works like DEL. Both commands free large values in the background.",
+    since: "4.0.0",
+    complexity: "O(N) for N keys",
+    opcode: 73,
+    level: 1,
+    arity: -2,
+    flags: ["write", "fast"],
+    keys: ALL_KEYS,
+    keyUses: ["RM delete"],
+    replies: ["integer"],
+    cost: READS_NO_VALUE,
+    tips: [MULTI_SHARD, SUM],
+    run: remove,
+  },
+  {
+    name: "exists",
+    syntax: "EXISTS key [key ...]",
+    summary: "Returns how many of the keys exist. A key that is given twice counts twice.",
+    since: "1.0.0",
+    complexity: "O(N) for N keys",
+    opcode: 4,
+    level: 1,
+    arity: -2,
+    flags: ["readonly", "fast"],
+    keys: ALL_KEYS,
+    keyUses: ["RO"],
+    replies: ["integer"],
+    cost: READS_NO_VALUE,
+    tips: [MULTI_SHARD, SUM],
+    run: countExisting,
+  },
+  {
+    name: "touch",
+    syntax: "TOUCH key [key ...]",
+    summary: "Works like EXISTS, because access times are not recorded.",
+    since: "3.2.1",
+    complexity: "O(N) for N keys",
+    opcode: 74,
+    level: 1,
+    arity: -2,
+    flags: ["readonly", "fast"],
+    keys: ALL_KEYS,
+    keyUses: ["RO"],
+    replies: ["integer"],
+    cost: READS_NO_VALUE,
+    tips: [MULTI_SHARD, SUM],
+    run: countExisting,
+  },
+  {
+    name: "type",
+    syntax: "TYPE key",
+    summary: "Returns the type of a value: string, hash, list, set, zset or stream, or none for a missing key.",
+    since: "1.0.0",
+    complexity: "O(1)",
+    opcode: 75,
+    level: 1,
+    arity: 2,
+    flags: ["readonly", "fast"],
+    keys: ONE_KEY,
+    keyUses: ["RO"],
+    replies: ["simple"],
+    cost: READS_NO_VALUE,
+    run(context, slot, args) {
+      const row = context.head(slot, args[0] as Uint8Array);
+      if (row === undefined) return NOT_RESIDENT;
+      return row === null ? NONE : { type: "simple", text: TYPE_NAMES[row.kind] };
+    },
+  },
+  {
+    name: "rename",
+    syntax: "RENAME key newkey",
+    summary: "Renames a key within its shard. An existing key with the new name is overwritten.",
+    since: "1.0.0",
+    complexity: "O(1)",
+    opcode: 76,
+    level: 1,
+    arity: 3,
+    flags: ["write"],
+    keys: TWO_KEYS,
+    keyUses: ["RW access delete", "OW update"],
+    replies: ["simple"],
+    cost: { values: ONE_KEY },
+    run: (context, slot, args) => rename(context, slot, args, false),
+  },
+  {
+    name: "renamenx",
+    syntax: "RENAMENX key newkey",
+    summary: "Renames a key within its shard, but only if the new name is unused.",
+    since: "1.0.0",
+    complexity: "O(1)",
+    opcode: 77,
+    level: 1,
+    arity: 3,
+    flags: ["write", "fast"],
+    keys: TWO_KEYS,
+    keyUses: ["RW access delete", "OW insert"],
+    replies: ["integer"],
+    cost: { values: ONE_KEY },
+    run: (context, slot, args) => rename(context, slot, args, true),
+  },
+  {
+    name: "copy",
+    syntax: "COPY source destination [DB database] [REPLACE]",
+    summary: "Copies a value and its TTL to another key of the same shard. REPLACE overwrites an existing key.",
+    since: "6.2.0",
+    complexity: "O(N) for a string of N bytes",
+    opcode: 78,
+    level: 1,
+    arity: -3,
+    flags: ["write", "denyoom"],
+    keys: TWO_KEYS,
+    keyUses: ["RO access", "OW update"],
+    replies: ["integer"],
+    cost: { values: ONE_KEY },
+    levelWith(args) {
+      const { database = 0 } = copyOptions(args) as CopyOptions;
+      return database === 0 ? LEVEL_1 : LEVEL_OF_DATABASES;
+    },
+    check(args) {
+      const options = copyOptions(args);
+      return "type" in options ? options : undefined;
+    },
+    run(context, slot, args) {
+      const from = args[0] as Uint8Array;
+      const to = args[1] as Uint8Array;
+      const row = context.get(slot, from);
+      const options = copyOptions(args);
+      if ("type" in options) return options;
+      const at = options.database === undefined ? slot : context.slotIn(options.database, slot);
+      const target = context.head(at, to);
+      if (row === undefined || target === undefined) return NOT_RESIDENT;
+      if (databaseOf(at) === databaseOf(slot) && bytesEqual(from, to)) return SAME_OBJECTS;
+      if (row === null || (target !== null && !options.replaces)) return ZERO;
+      const copy = copyValue(context, slotFor(slot, from), row, slotFor(at, to));
+      if (copy === undefined) return NOT_RESIDENT;
+      context.put(at, to, newRow(copy.kind, copy.expiresAtMs, context.version, copy.payload));
+      return ONE;
+    },
+  },
+]);

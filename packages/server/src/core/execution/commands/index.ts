@@ -1,0 +1,84 @@
+/**
+ * The command table and the handlers of all commands that run on a shard. Each command has one declaration
+ * (`define.ts`), in a file of its family (`families.ts`).
+ *
+ * Invariants:
+ * - An opcode identifies its command for ever, because log entries, messages between nodes and sessions contain it.
+ * - A handler sees only the shard and its arguments, so all replicas that apply the same entries produce the same
+ *   replies. A handler changes nothing until it has found every row that it needs in memory.
+ * - A command that `validateCommand` rejects is never replicated. A write whose handler returns an error has been
+ *   replicated, but has changed nothing.
+ * - COMMAND, the ACL categories and docs/use/commands.md are derived from the table.
+ * - `level-1/` only decides how entries of format level 1 are applied. Cost estimates (`costs.ts`) do not use it.
+ *
+ * This folder knows nothing about connections, protocols or the location of shards. The handlers of commands without an
+ * opcode are in `client/`, `admin/`, `keyspace/` and `pubsub/`.
+ */
+
+export { deleteExpiredFields, prefetchExpiredFields } from "./collections/hash-field-ttl.ts";
+export { readsValues, valueKeysOf } from "./costs.ts";
+export { databaseNamed } from "./databases.ts";
+export { NUMBER_BYTES_MAX } from "./decimal.ts";
+export { defineInternalCommand, type FixedLevel } from "./define.ts";
+export { categoriesOf, commandDocs, commandEntry, keysAndFlags } from "./describe.ts";
+export {
+  crossShard,
+  crossSlot,
+  type ErrorReply,
+  err,
+  errorReply,
+  INDETERMINATE,
+  isCrossSlotError,
+  NOT_AN_INTEGER,
+  quoted,
+  SLOT_NOT_SERVED,
+  SYNTAX_ERROR,
+  TOO_MUCH_WORK,
+  unknownCommand,
+  unknownSubcommand,
+  VALUES_TOO_LARGE,
+  wrongArity,
+  wrongForm,
+} from "./errors.ts";
+export { restrictedScript, scripts } from "./eval.ts";
+export { FAMILIES, type Family, type FamilyName } from "./families.ts";
+export { INT64_TEXT_BYTES_MAX, parseInt64 } from "./integer-text.ts";
+export { word } from "./keywords.ts";
+export { levelOf } from "./level.ts";
+export * as level1 from "./level-1/index.ts";
+export { monitorLine, ScriptCalls, scriptCallsOf, withScriptCalls } from "./monitor-lines.ts";
+export { movedReply } from "./moved-reply.ts";
+export { AsyncReply, type NodeHandler, type NodeHandlers } from "./node-handler.ts";
+export { Overlay } from "./overlay.ts";
+export { Packed } from "./packed.ts";
+export { array, bulk, bulkText, integer, mapOf, replyBytes, verbatim } from "./replies.ts";
+export { closeSession, once, openSession } from "./sessions.ts";
+export { isDivisible, slotFor, slotOfKey } from "./slots.ts";
+export { entriesReady, servesAllWaiters } from "./streams/blocking.ts";
+export {
+  allCommands,
+  commandByName,
+  commandByOpcode,
+  commandsByOpcode,
+  findCommand,
+  findSubcommand,
+  isWrite,
+  shardCommandOf,
+  transactions,
+} from "./table.ts";
+export { parseTimeoutMs } from "./timeouts.ts";
+export { CostAccumulator, costsIn, growthOf, workAtMost } from "./transaction-costs.ts";
+export { TransactionEncoder, type Watched } from "./transaction-format.ts";
+export * from "./types.ts";
+export {
+  arityFits,
+  channelsOf,
+  checkArguments,
+  crossKeyError,
+  type KeyPlace,
+  keysOf,
+  lastKey,
+  type ShardOf,
+  validateCommand,
+} from "./validate.ts";
+export { estimatedCostOf, type FutureLengths } from "./write-estimate.ts";

@@ -1,0 +1,75 @@
+import {
+  assert,
+  type Slot,
+  TRANSACTION_GROWTH_BYTES_MAX,
+  TRANSACTION_REPLY_BYTES_MAX,
+  TRANSACTION_WORK_MAX,
+  TRANSACTION_WRITES_BYTES_MAX,
+} from "../../../base/index.ts";
+import { err, TOO_MUCH_WORK } from "../errors.ts";
+import { Overlay } from "../overlay.ts";
+import { replyBytes } from "../replies.ts";
+import type { Transaction } from "../transaction-format.ts";
+import { type CommandContext, NIL_ARRAY, NOT_RESIDENT, type Reply } from "../types.ts";
+import { growthAlone } from "./costs.ts";
+import { workOf } from "./work.ts";
+
+const REPLIES_TOO_LARGE = err(
+  `the transaction's replies exceed ${TRANSACTION_REPLY_BYTES_MAX} bytes; nothing was done. Read less at once.`,
+);
+const GROWS_TOO_MUCH = err(
+  `the transaction's values may grow by more than ${TRANSACTION_GROWTH_BYTES_MAX} bytes; nothing was done. Write less at once.`,
+);
+const WRITES_TOO_MUCH = err(
+  `the values of the keys that the transaction writes are more than ${TRANSACTION_WRITES_BYTES_MAX} bytes together; ` +
+    "nothing was done. Write less at once.",
+);
+
+/** As in Redis, a failing command contributes its error as its reply, and the other commands still take effect. */
+function runCommands(
+  context: CommandContext,
+  slot: Slot,
+  transaction: Transaction,
+  overlay: Overlay,
+): Reply | typeof NOT_RESIDENT {
+  for (const { key, version } of transaction.watched) {
+    const row = context.head(slot, key);
+    if (row === undefined) return NOT_RESIDENT;
+    if ((row?.version ?? 0) !== version) return NIL_ARRAY;
+  }
+  const items: Reply[] = [];
+  let bytes = 0;
+  let work = 0;
+  for (const { spec, args } of transaction.commands) {
+    assert(spec.run !== undefined, "what is queued runs on a shard");
+    // The work is measured just before each command, because earlier commands change the lengths.
+    const next = workOf(context, slot, spec, args);
+    if (next === undefined) return NOT_RESIDENT;
+    work += next;
+    if (work > TRANSACTION_WORK_MAX) return TOO_MUCH_WORK;
+    const reply = spec.run(context, slot, args);
+    if (reply === NOT_RESIDENT) return NOT_RESIDENT;
+    if (overlay.bytes > TRANSACTION_WRITES_BYTES_MAX) return WRITES_TOO_MUCH;
+    bytes += replyBytes(reply);
+    if (bytes > TRANSACTION_REPLY_BYTES_MAX) return REPLIES_TOO_LARGE;
+    items.push(reply);
+  }
+  return { type: "array", items };
+}
+
+/**
+ * Runs a transaction by the rules of format level 1. These rules are frozen, because they decide what its entries mean.
+ */
+export function runAtLevel1(
+  context: CommandContext,
+  slot: Slot,
+  transaction: Transaction,
+): Reply | typeof NOT_RESIDENT {
+  let growth = 0;
+  for (const { spec, args } of transaction.commands) growth += growthAlone(spec, args);
+  if (growth > TRANSACTION_GROWTH_BYTES_MAX) return GROWS_TOO_MUCH;
+  const overlay = new Overlay(context);
+  const reply = runCommands(overlay, slot, transaction, overlay);
+  if (reply !== NOT_RESIDENT && reply.type === "array") overlay.commit();
+  return reply;
+}

@@ -1,0 +1,190 @@
+import {
+  assert,
+  BumpAllocator,
+  databaseOf,
+  hashSlotOf,
+  hasOwnBuffer,
+  type Level,
+  type Slot,
+} from "../../base/index.ts";
+import { type FoundKey, newRow, type Row, type RowHead } from "../../storage/store/index.ts";
+import { OverlayValues } from "./overlay-values.ts";
+import { slotFor } from "./slots.ts";
+import type { CommandContext, RowChange, Scripts, TransactionRows } from "./types.ts";
+
+/**
+ * Shorter payloads are always copied. That is faster than inspecting their `buffer`, which V8 would first have to
+ * allocate.
+ */
+const COPIED_BYTES_MAX = 1_024;
+
+/** The chunks are small, because each changed row may keep one alive until the command ends. */
+const pieces = new BumpAllocator(2_048);
+
+interface Change extends RowChange {
+  /** True if the transaction has written a value to the key, even if it deleted the key afterwards. */
+  readonly isPut: boolean;
+}
+
+/** Buffers the writes of a transaction or script on top of another context, so that all or none of them are applied. */
+export class Overlay implements TransactionRows {
+  readonly nowMs: number;
+  readonly version: number;
+  readonly level: Level;
+  readonly values: OverlayValues;
+  readonly #under: CommandContext;
+  readonly own: Set<Uint8Array> = new Set();
+  /** Indexed by `#nameOf`. */
+  readonly #changes: Map<string, Change> = new Map();
+  /** Caches the last result of `#nameOf`, because a write usually follows a lookup of the same key. */
+  #lastKey: Uint8Array | undefined;
+  #lastSlot: Slot | undefined;
+  #lastName = "";
+  /** The total length of the buffered payloads. */
+  bytes = 0;
+
+  constructor(under: CommandContext) {
+    this.#under = under;
+    this.nowMs = under.nowMs;
+    this.version = under.version;
+    this.level = under.level;
+    this.values = new OverlayValues(under);
+  }
+
+  /**
+   * Returns the key as Latin-1 text. Outside database 0, a character above 0xff is prepended to identify the database.
+   */
+  #nameOf(slot: Slot, key: Uint8Array): string {
+    if (key === this.#lastKey && slot === this.#lastSlot) return this.#lastName;
+    const database = databaseOf(slot);
+    this.#lastKey = key;
+    this.#lastSlot = slot;
+    this.#lastName = database === 0 ? this.latin1(key) : String.fromCharCode(0x100 + database) + this.latin1(key);
+    return this.#lastName;
+  }
+
+  get(slot: Slot, key: Uint8Array, toChange = false): Row | null | undefined {
+    const changed = this.#changes.get(this.#nameOf(slot, key));
+    if (changed === undefined) return this.#under.get(slot, key);
+    if (changed.row !== null && !toChange) this.own.delete(changed.row.payload);
+    return changed.row;
+  }
+
+  head(slot: Slot, key: Uint8Array): RowHead | null | undefined {
+    const changed = this.#changes.get(this.#nameOf(slot, key));
+    return changed === undefined ? this.#under.head(slot, key) : changed.row;
+  }
+
+  accessCountOf(): undefined {
+    return undefined;
+  }
+
+  exists(slot: Slot, key: Uint8Array): boolean | undefined {
+    const changed = this.#changes.get(this.#nameOf(slot, key));
+    return changed === undefined ? this.#under.exists(slot, key) : changed.row !== null;
+  }
+
+  put(slot: Slot, key: Uint8Array, row: Row): void {
+    const { payload } = row;
+    this.#under.charge(payload.length);
+    // A payload that is a view of the log entry must be copied, because a later command may put it into a reply, which
+    // outlives the entry. A payload with a buffer of its own is not such a view.
+    const isWhole = this.own.has(payload) || (payload.length >= COPIED_BYTES_MAX && hasOwnBuffer(payload));
+    this.#change(slot, key, isWhole ? row : newRow(row.kind, row.expiresAtMs, row.version, pieces.copy(payload)));
+  }
+
+  #change(slot: Slot, key: Uint8Array, row: Row | null): void {
+    const name = this.#nameOf(slot, key);
+    const known = this.#changes.get(name);
+    const before = known?.row?.payload;
+    if (before !== undefined && before !== row?.payload) this.own.delete(before);
+    this.bytes += (row?.payload.length ?? 0) - (before?.length ?? 0);
+    const isPut = row !== null || known?.isPut === true;
+    // Blocked clients are served in the order in which keys received data, so an earlier DEL must not fix the key's
+    // position.
+    if (isPut && known?.isPut === false) this.#changes.delete(name);
+    this.#changes.set(name, { slot, key, row, isPut });
+  }
+
+  delete(slot: Slot, key: Uint8Array): boolean {
+    const before = this.exists(slot, key);
+    // A command that has exceeded its work limit is discarded, so the result does not matter in that case.
+    assert(before !== undefined || !this.charge(0), "a command looks up a key before it deletes the key");
+    this.#change(slot, key, null);
+    return before === true;
+  }
+
+  change(changes: readonly RowChange[]): void {
+    for (const { slot, key, row } of changes) this.#change(slot, key, row);
+  }
+
+  isUnexpired(expiresAtMs: number): boolean {
+    return this.#under.isUnexpired(expiresAtMs);
+  }
+
+  slotIn(database: number, slot: Slot): Slot {
+    return this.#under.slotIn(database, slot);
+  }
+
+  lastSwapOf(slot: Slot): number {
+    return this.#under.lastSwapOf(slot);
+  }
+
+  latin1(bytes: Uint8Array): string {
+    return this.#under.latin1(bytes);
+  }
+
+  lengthOf(slot: Slot, key: Uint8Array): number | undefined {
+    const changed = this.#changes.get(this.#nameOf(slot, key));
+    return changed === undefined ? this.#under.lengthOf(slot, key) : (changed.row?.payload.length ?? 0);
+  }
+
+  charge(bytes: number): boolean {
+    return this.#under.charge(bytes);
+  }
+
+  get workLeft(): number {
+    return this.#under.workLeft;
+  }
+
+  #changesIn(database: number): readonly RowChange[] {
+    return [...this.#changes.values()].filter(({ slot }) => databaseOf(slot) === database);
+  }
+
+  keysOf(slot: Slot): readonly FoundKey[] | undefined {
+    const under = this.#under.keysOf(slot);
+    const changes = this.#changesIn(databaseOf(slot));
+    if (under === undefined || changes.length === 0) return under;
+    const changed = new Set(changes.map(({ key }) => this.latin1(key)));
+    const keys = under.filter(({ key }) => !changed.has(key));
+    for (const { slot: given, key, row } of changes) {
+      if (row === null) continue;
+      keys.push({ slot: hashSlotOf(slotFor(given, key)), key: this.latin1(key), expiresAtMs: row.expiresAtMs });
+    }
+    return keys;
+  }
+
+  keyCount(slot: Slot): number | undefined {
+    let count = this.#under.keyCount(slot);
+    for (const { slot: at, key, row } of this.#changesIn(databaseOf(slot))) {
+      const before = this.#under.exists(at, key);
+      if (count === undefined || before === undefined) return undefined;
+      count += (row === null ? 0 : 1) - (before ? 1 : 0);
+    }
+    return count;
+  }
+
+  get scripts(): Scripts {
+    return this.#under.scripts;
+  }
+
+  get changes(): Iterable<RowChange> {
+    return this.#changes.values();
+  }
+
+  commit(): void {
+    const changes = [...this.#changes.values()];
+    this.values.commit(changes);
+    this.#under.change(changes);
+  }
+}

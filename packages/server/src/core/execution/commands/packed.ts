@@ -1,0 +1,139 @@
+import { assert, concatBytes, latin1 } from "../../base/index.ts";
+import { NIL, NIL_ARRAY, type Reply } from "./types.ts";
+
+/**
+ * A reply whose items the command has already encoded as RESP, straight from the pages of a collection. Allocating an
+ * object per item would cost more than the rest of the command. `items` and `entries` decode the objects on every
+ * access.
+ */
+export abstract class Packed {
+  abstract readonly type: "array" | "set" | "map" | "pairs";
+  /** The number of items. A key and its value count as two. */
+  readonly count: number;
+  /** The chunks that precede `bytes`: filled buffers, and uncopied views of large values. */
+  readonly before: readonly Uint8Array[];
+  readonly bytes: Uint8Array;
+  /** True if some items are encoded differently in RESP3. */
+  readonly isOfResp2: boolean;
+  /** The size that `replyBytes` would report for the decoded items. */
+  readonly weight: number;
+
+  constructor(count: number, before: readonly Uint8Array[], bytes: Uint8Array, isOfResp2: boolean, weight: number) {
+    this.count = count;
+    this.before = before;
+    this.bytes = bytes;
+    this.isOfResp2 = isOfResp2;
+    this.weight = weight;
+  }
+
+  protected get unpacked(): Reply[] {
+    const bytes = this.before.length === 0 ? this.bytes : concatBytes([...this.before, this.bytes]);
+    return new PackedDecoder(bytes).items(this.count);
+  }
+}
+
+/** The constructors of both subclasses list every argument, because V8 is slow at forwarding spread arguments. */
+export class PackedItems extends Packed {
+  readonly type: "array" | "set";
+
+  constructor(
+    type: "array" | "set",
+    count: number,
+    before: readonly Uint8Array[],
+    bytes: Uint8Array,
+    isOfResp2: boolean,
+    weight: number,
+  ) {
+    super(count, before, bytes, isOfResp2, weight);
+    this.type = type;
+  }
+
+  get items(): readonly Reply[] {
+    return this.unpacked;
+  }
+
+  /** Hides the packing from code that compares replies as JSON. */
+  toJSON(): Reply {
+    return { type: this.type, items: this.items };
+  }
+}
+
+/** With the type `pairs`, the second item of each entry is a score. */
+export class PackedEntries extends Packed {
+  readonly type: "map" | "pairs";
+
+  constructor(
+    type: "map" | "pairs",
+    count: number,
+    before: readonly Uint8Array[],
+    bytes: Uint8Array,
+    isOfResp2: boolean,
+    weight: number,
+  ) {
+    super(count, before, bytes, isOfResp2, weight);
+    this.type = type;
+  }
+
+  /** Hides the packing from code that compares replies as JSON. */
+  toJSON(): Reply {
+    return { type: this.type, entries: this.entries };
+  }
+
+  get entries(): readonly (readonly [Reply, Reply])[] {
+    const { unpacked } = this;
+    return Array.from({ length: this.count / 2 }, (_, at) => {
+      const value = unpacked[at * 2 + 1] as Reply;
+      return [unpacked[at * 2] as Reply, this.type === "pairs" ? scoreIn(value) : value];
+    });
+  }
+}
+
+function scoreIn(text: Reply): Reply {
+  assert(text.type === "bulk", "a score is a bulk string in RESP2");
+  const shown = latin1(text.bytes);
+  const value = shown.endsWith("inf") ? Number(`${shown}inity`.replace("i", "I")) : Number(shown);
+  return { type: "double", value };
+}
+
+const DOLLAR = 0x24;
+const STAR = 0x2a;
+const MINUS = 0x2d;
+const CR = 0x0d;
+const ZERO = 0x30;
+
+/** Decodes the subset of RESP that the packer writes: bulk strings, nulls, and arrays of these. */
+class PackedDecoder {
+  readonly #bytes: Uint8Array;
+  #at = 0;
+
+  constructor(bytes: Uint8Array) {
+    this.#bytes = bytes;
+  }
+
+  items(count: number): Reply[] {
+    const items: Reply[] = [];
+    for (let left = count; left > 0; left -= 1) items.push(this.#next());
+    return items;
+  }
+
+  #next(): Reply {
+    const type = this.#bytes[this.#at];
+    assert(type === DOLLAR || type === STAR, "a packed reply contains only bulk strings and arrays");
+    this.#at += 1;
+    const length = this.#number();
+    if (length < 0) return type === STAR ? NIL_ARRAY : NIL;
+    if (type === STAR) return { type: "array", items: this.items(length) };
+    const from = this.#at;
+    this.#at += length + 2;
+    return { type: "bulk", bytes: this.#bytes.subarray(from, from + length) };
+  }
+
+  /** Reads a length up to the end of its line. Returns -1 for a null. */
+  #number(): number {
+    let number = 0;
+    const isNull = this.#bytes[this.#at] === MINUS;
+    for (; this.#bytes[this.#at] !== CR; this.#at += 1) number = number * 10 + (this.#bytes[this.#at] as number) - ZERO;
+    this.#at += 2;
+    return isNull ? -1 : number;
+  }
+}

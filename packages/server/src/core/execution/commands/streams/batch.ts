@@ -1,0 +1,45 @@
+import { REPLY_BYTES_MAX } from "../../../base/index.ts";
+import { bulk } from "../replies.ts";
+import { NIL_ARRAY, type Reply } from "../types.ts";
+
+/**
+ * The maximum number of entries per reply, regardless of COUNT. A consumer group has to record each delivered entry.
+ */
+export const BATCH_ENTRIES_MAX = 10_000;
+const BATCH_BYTES_MAX: number = REPLY_BYTES_MAX / 2;
+
+/**
+ * Collects the entries of one or more streams for a reply, up to a limit. Stopping early is safe, because a reader
+ * continues after the last entry that it received.
+ */
+export class Batch {
+  readonly #streams: (readonly [Reply, Reply])[] = [];
+  #bytes = 0;
+  #entries = 0;
+
+  /** True if no further entry fits. */
+  get isFull(): boolean {
+    return this.#entries >= BATCH_ENTRIES_MAX || this.#bytes > BATCH_BYTES_MAX;
+  }
+
+  /**
+   * Reserves space for an entry, whose size is measured as by `replyBytes`. Returns false if the entry does not fit.
+   * The first entry always fits.
+   */
+  take(entryBytes: number): boolean {
+    if (this.isFull) return false;
+    const bytes = this.#bytes + entryBytes;
+    const fits = this.#entries === 0 || bytes <= BATCH_BYTES_MAX;
+    this.#entries += 1;
+    this.#bytes = bytes;
+    return fits;
+  }
+
+  add(key: Uint8Array, entries: Reply): void {
+    this.#streams.push([bulk(key), entries]);
+  }
+
+  get reply(): Reply {
+    return this.#streams.length === 0 ? NIL_ARRAY : { type: "named", entries: this.#streams };
+  }
+}

@@ -1,0 +1,121 @@
+import { latin1, latin1Bytes } from "../../../base/index.ts";
+import { RowKind } from "../../../storage/store/index.ts";
+import { arg } from "../collections/arguments.ts";
+import { abortable, toCheck } from "../collections/collection.ts";
+import { defineInternalCommand, type KeyLayout, type ShardCommand } from "../define.ts";
+import { array, integer } from "../replies.ts";
+import {
+  ALL_KEYS,
+  type BlockingRequest,
+  type CommandSpec,
+  type Handler,
+  type KeyPositions,
+  NIL,
+  ONE_KEY,
+  type Reply,
+  ZERO,
+} from "../types.ts";
+import { Group } from "./groups.ts";
+import { type EntryId, ID_ZERO, idOf, idReply, nextId } from "./id.ts";
+import { type ReadOptions, readOptions } from "./read-options.ts";
+import { Stream } from "./stream.ts";
+
+type Args = readonly Uint8Array[];
+
+/** The kinds of wait condition for a blocked client: entries after an ID, or entries not yet delivered to a group. */
+const AFTER_ID = 0;
+const NEW_TO_GROUP = 1;
+
+const COUNT = latin1Bytes("COUNT");
+const STREAMS = latin1Bytes("STREAMS");
+
+function waitCondition(kind: number, rest: Uint8Array): Uint8Array {
+  const bytes = new Uint8Array(1 + rest.length);
+  bytes[0] = kind;
+  bytes.set(rest, 1);
+  return bytes;
+}
+
+/** Returns whether a new entry serves all clients with this wait condition. In a group, only one consumer gets it. */
+export const servesAllWaiters = (given: Uint8Array): boolean => given[0] === AFTER_ID;
+
+/** Declares a read on streams that nodes send and clients cannot. */
+const internal = (name: string, opcode: number, arity: number, keys: KeyPositions, run: Handler): CommandSpec =>
+  defineInternalCommand({
+    name,
+    opcode,
+    level: 2,
+    arity,
+    flags: ["readonly"],
+    keys,
+    isOnCollection: true,
+    run: abortable(run),
+  });
+
+/**
+ * Takes a key and a wait condition, and replies with the number of entries available for that condition, or with null
+ * if the group no longer exists. The shard's leader runs this command locally.
+ */
+export const entriesReady: CommandSpec = internal("streams.ready", 0, 3, ONE_KEY, (context, slot, args) => {
+  const given = arg(args, 1);
+  const stream = Stream.find(context, slot, arg(args, 0));
+  const rest = given.subarray(1);
+  const after = servesAllWaiters(given) ? rest : stream && Group.find(stream, rest)?.lastId;
+  if (after === undefined) return NIL;
+  const next = nextId(after);
+  return stream === undefined || next === undefined ? ZERO : integer(stream.entries.count - stream.rankOf(next));
+});
+
+/** Returns the last IDs of streams, to resolve `$` at the time when a client starts blocking. */
+const lastIds = internal("streams.last", 458, -2, ALL_KEYS, (context, slot, args) =>
+  array(args.map((key) => idReply(Stream.find(context, slot, key)?.lastId ?? ID_ZERO))),
+);
+
+export const streamInternals: { readonly lastIds: CommandSpec } = { lastIds };
+
+const isLast = (id: Uint8Array): boolean => id.length === 1 && latin1(id) === "$";
+
+/** Returns the arguments with each `$` replaced by its ID from the reply of `lastIds`. */
+function resolved(args: Args, { ids }: ReadOptions, reply: Reply): Args {
+  const last = reply.type === "array" ? reply.items : [];
+  const from = args.length - ids.length;
+  return args.map((text, at) => {
+    const id = last[at - from];
+    return at >= from && isLast(text) && id?.type === "bulk" ? id.bytes : text;
+  });
+}
+
+/** Returns the arguments for reading only the key at `at`. The appended COUNT overrides any earlier one. */
+function argsForOneKey(args: Args, { keys, ids }: ReadOptions, at: number, most: number): Args {
+  const options = args.slice(0, args.length - 2 * keys.length - 1);
+  return [...options, COUNT, latin1Bytes(`${most}`), STREAMS, arg(keys, at), arg(ids, at)];
+}
+
+function blockingRequestOf(args: Args, isOfGroup: boolean): BlockingRequest | undefined {
+  const options = readOptions(args, isOfGroup);
+  const { keys, ids, group, blockMs, count } = options;
+  if (blockMs === undefined) return undefined;
+  const most = count === 0 ? Number.POSITIVE_INFINITY : count;
+  const from = (at: number, given: number): Args => argsForOneKey(args, options, at, Math.min(most, given));
+  const wait = { kind: RowKind.stream, keys, timeoutMs: blockMs, most, from };
+  if (group !== undefined) return { ...wait, marks: keys.map(() => waitCondition(NEW_TO_GROUP, group.name)) };
+  if (ids.some(isLast))
+    return { ...wait, before: { spec: lastIds, args: keys, then: (reply) => resolved(args, options, reply) } };
+  const after = ids.map((id) => idOf(id));
+  // With an invalid ID, the command fails immediately instead of blocking.
+  return after.includes(undefined)
+    ? undefined
+    : { ...wait, marks: after.map((id) => waitCondition(AFTER_ID, id as EntryId)) };
+}
+
+/** The hooks of XREAD and XREADGROUP, whose keys are the first half of the arguments after STREAMS. */
+export const streamReadHooks = (
+  isOfGroup: boolean,
+): KeyLayout & Pick<ShardCommand, "parse" | "checkFromLevel3" | "blocks"> => ({
+  keys: { first: 0, last: 0, step: 0 },
+  keysIn: (args) => readOptions(args, isOfGroup).keys,
+  keyWord: { word: "STREAMS", from: isOfGroup ? 4 : 1 },
+  parse: (args) => readOptions(args, isOfGroup),
+  checkFromLevel3: toCheck((args) => readOptions(args, isOfGroup, true)),
+  blocks: (args) => blockingRequestOf(args, isOfGroup),
+});

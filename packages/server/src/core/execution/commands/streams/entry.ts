@@ -1,0 +1,100 @@
+import type { Cursor } from "../../../storage/btree/index.ts";
+import { packer } from "../collections/packer.ts";
+import { array, bulk, REPLY_OVERHEAD_BYTES } from "../replies.ts";
+import type { Reply } from "../types.ts";
+import type { Batch } from "./batch.ts";
+import { type EntryId, idReply, packId } from "./id.ts";
+
+/**
+ * An entry is stored as its fields and values, each prefixed by its length as a varint. This is the continuation bit.
+ */
+const MORE = 0x80;
+
+function bytesOfLength(length: number): number {
+  let bytes = 1;
+  for (let left = length; left >= MORE; left = Math.floor(left / MORE)) bytes += 1;
+  return bytes;
+}
+
+/**
+ * A scratch buffer for short entries. Reuse is safe, because a `Tree` copies its input, and an in-place edit is applied
+ * before the next one is built.
+ */
+const scratch = new Uint8Array(4096);
+const { buffer: scratchBuffer } = scratch;
+
+/** Encodes alternating fields and values. The result is valid until the next call. */
+export function encodeFields(fields: readonly Uint8Array[]): Uint8Array {
+  let bytes = 0;
+  for (const { length } of fields) bytes += bytesOfLength(length) + length;
+  const out = bytes <= scratch.length ? new Uint8Array(scratchBuffer, 0, bytes) : new Uint8Array(bytes);
+  let at = 0;
+  for (const field of fields) {
+    let left = field.length;
+    for (; left >= MORE; left = Math.floor(left / MORE), at += 1) out[at] = (left % MORE) | MORE;
+    out[at] = left;
+    out.set(field, at + 1);
+    at += 1 + field.length;
+  }
+  return out;
+}
+
+/** The second result of `lengthAt`: the offset just after the length that it read. */
+let afterLength = 0;
+
+function lengthAt(page: Uint8Array, at: number): number {
+  let byte = page[at] as number;
+  let length = byte % MORE;
+  afterLength = at + 1;
+  for (let unit = MORE; byte >= MORE; unit *= MORE, afterLength += 1) {
+    byte = page[afterLength] as number;
+    length += (byte % MORE) * unit;
+  }
+  return length;
+}
+
+function fieldsOf(value: Uint8Array): Reply[] {
+  const fields: Reply[] = [];
+  for (let at = 0; at < value.length; ) {
+    const end = lengthAt(value, at) + afterLength;
+    fields.push(bulk(value.subarray(afterLength, end)));
+    at = end;
+  }
+  return fields;
+}
+
+/** Returns an entry in the form that replies use: its ID and an array of its fields and values. */
+export const entryReply = (id: EntryId, value: Uint8Array): Reply => array([idReply(id), array(fieldsOf(value))]);
+
+/** The size that an entry adds to a reply in addition to its fields, for two arrays and an ID. */
+const ENTRY_BYTES = 4 * REPLY_OVERHEAD_BYTES;
+
+/** Appends the entry at the cursor to the reply. Returns false if it does not fit into `batch`. */
+export function packEntry(entries: Cursor, batch?: Batch): boolean {
+  const isInline = entries.locate();
+  const { page, keyFrom } = entries;
+  const value = isInline ? page : entries.value;
+  const from = isInline ? entries.valueFrom : 0;
+  const end = isInline ? entries.end : value.length;
+  let fields = 0;
+  for (let at = from; at < end; fields += 1) at = lengthAt(value, at) + afterLength;
+  if (batch?.take(ENTRY_BYTES + fields * REPLY_OVERHEAD_BYTES + end - from) === false) return false;
+  packer.array(2);
+  packId(page, keyFrom);
+  packer.array(fields);
+  for (let at = from; at < end; ) {
+    const last = lengthAt(value, at) + afterLength;
+    packer.from(value, afterLength, last);
+    at = last;
+  }
+  return true;
+}
+
+/** Like `packEntry`, for a pending entry that has been deleted from the stream. */
+export function packDeleted(id: EntryId, batch: Batch): boolean {
+  if (!batch.take(ENTRY_BYTES)) return false;
+  packer.array(2);
+  packId(id, 0);
+  packer.nilArray();
+  return true;
+}

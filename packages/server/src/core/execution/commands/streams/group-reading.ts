@@ -1,0 +1,188 @@
+import { compareBytes, latin1, type Slot } from "../../../base/index.ts";
+import { arg } from "../collections/arguments.ts";
+import { ReplyError, saveAll } from "../collections/collection.ts";
+import { packer } from "../collections/packer.ts";
+import { defineCommands } from "../define.ts";
+import { err, errorReply, quoted } from "../errors.ts";
+import { integer } from "../replies.ts";
+import { type CommandContext, type CommandSpec, ONE_KEY, type Reply, ZERO } from "../types.ts";
+import { BATCH_ENTRIES_MAX, Batch } from "./batch.ts";
+import { streamReadHooks } from "./blocking.ts";
+import { packDeleted, packEntry } from "./entry.ts";
+import { type Consumer, Group } from "./groups.ts";
+import { type EntryId, ID_MAX, nextId, parseId } from "./id.ts";
+import { lagRulesOf } from "./lag.ts";
+import { type ReadOptions, readOptions } from "./read-options.ts";
+import { eachEntry, eachWithPrefetch, prefetchRows, Stream } from "./stream.ts";
+
+type Args = readonly Uint8Array[];
+
+const LAST_ELSEWHERE = err(
+  "The $ ID is meaningless in the context of XREADGROUP: you want to read the history of this consumer by specifying a proper ID, or use the > ID to get new messages. The $ ID would just return an empty result set.",
+);
+
+const noGroup = (key: Uint8Array, group: Uint8Array): Reply =>
+  errorReply(
+    "NOGROUP",
+    `No such key '${quoted(key)}' or consumer group '${quoted(group)}' in XREADGROUP with GROUP option`,
+  );
+
+/** A stream and the group that reads it. */
+interface Source {
+  readonly stream: Stream;
+  readonly group: Group;
+}
+
+/** Records that an entry was delivered to the group, by updating its last delivered ID and `entries-read`. */
+function advance({ stream, group }: Source, id: EntryId): void {
+  if (compareBytes(id, group.lastId) <= 0) return;
+  group.read = lagRulesOf(stream).entriesReadAfter(stream, group, id);
+  group.lastId = id;
+}
+
+/** The state of one XREADGROUP call. */
+class GroupReader {
+  readonly #options: ReadOptions;
+  readonly #nowMs: number;
+  readonly batch: Batch = new Batch();
+
+  constructor(options: ReadOptions, nowMs: number) {
+    this.#options = options;
+    this.#nowMs = nowMs;
+  }
+
+  /**
+   * Reads one stream. If `id` is undefined (`>`), delivers new entries, and otherwise the pending entries after `id`.
+   */
+  read(key: Uint8Array, source: Source, id: EntryId | undefined): void {
+    const { stream, group } = source;
+    const { group: asked, isNoAck } = this.#options;
+    const name = (asked as NonNullable<ReadOptions["group"]>).consumer;
+    const consumer = group.consumer(name) ?? group.createConsumer(stream, name, this.#nowMs);
+    packer.begin();
+    const entries = id === undefined ? this.#deliverNew(source, consumer) : this.#deliverPending(source, consumer, id);
+    // An empty history is included in the reply, because it tells the consumer that it has no pending entries.
+    if (entries > 0 || (id !== undefined && !this.batch.isFull)) this.batch.add(key, packer.items("array", entries));
+    const isActive = id === undefined && entries > 0 && !isNoAck;
+    group.saveConsumer({ ...consumer, seenMs: this.#nowMs, activeMs: isActive ? this.#nowMs : consumer.activeMs });
+  }
+
+  /** Appends undelivered entries to the reply and returns their number. They become pending, unless NOACK is given. */
+  #deliverNew(source: Source, { number }: Consumer): number {
+    const { stream, group } = source;
+    const { entries } = stream;
+    const ids: EntryId[] = [];
+    const from = nextId(group.lastId);
+    if (from === undefined) return 0;
+    eachEntry(entries, from, ID_MAX, false, () => {
+      if (!packEntry(entries, this.batch)) return false;
+      return ids.push(entries.key.slice()) !== this.#options.count;
+    });
+    for (const id of ids) {
+      advance(source, id);
+      if (this.#options.isNoAck) continue;
+      // After XGROUP SETID, the entry may already be pending for another consumer.
+      group.setPending(id, { consumer: number, deliveredMs: this.#nowMs, deliveries: 1 }, group.pending(id));
+    }
+    if (ids.length > 0) group.save();
+    return ids.length;
+  }
+
+  /** Appends the consumer's pending entries to the reply and returns their number. A deleted entry has only its ID. */
+  #deliverPending({ stream, group }: Source, { number }: Consumer, after: EntryId): number {
+    let entries = 0;
+    const from = nextId(after);
+    const { count } = this.#options;
+    const most = count === 0 ? BATCH_ENTRIES_MAX : Math.min(count, BATCH_ENTRIES_MAX);
+    const ids = from === undefined ? [] : group.pendingOf(number, from, most);
+    const step = (id: EntryId): void => {
+      if (this.batch.isFull) return;
+      const exists = stream.seek(id);
+      if (!(exists ? packEntry(stream.entries, this.batch) : packDeleted(id, this.batch))) return;
+      entries += 1;
+      const pending = group.pending(id);
+      if (!exists || pending === undefined) return;
+      group.setPending(id, { ...pending, deliveredMs: this.#nowMs, deliveries: pending.deliveries + 1 }, pending);
+    };
+    eachWithPrefetch(ids, step, (id) => stream.seek(id));
+    return entries;
+  }
+}
+
+function readGroup(context: CommandContext, slot: Slot, args: Args): Reply {
+  const options = readOptions(args, true);
+  const { keys, ids: texts } = options;
+  const { name } = options.group as NonNullable<ReadOptions["group"]>;
+  prefetchRows(context, slot, keys);
+  /** The opened streams by key, because the command may name a key twice. */
+  const sources = new Map<string, Source>();
+  const ids = keys.map((key, at) => {
+    const known = sources.get(latin1(key));
+    const stream = known?.stream ?? Stream.find(context, slot, key);
+    const group = known?.group ?? (stream === undefined ? undefined : Group.find(stream, name));
+    if (stream === undefined || group === undefined) throw new ReplyError(noGroup(key, name));
+    sources.set(latin1(key), { stream, group });
+    const sign = arg(texts, at).length === 1 ? latin1(arg(texts, at)) : "";
+    if (sign === "$") throw new ReplyError(LAST_ELSEWHERE);
+    const id = sign === ">" ? ID_MAX : parseId(arg(texts, at));
+    // Redis treats the highest ID like `>`.
+    return compareBytes(id, ID_MAX) === 0 ? undefined : id;
+  });
+  const reader = new GroupReader(options, context.nowMs);
+  for (const [at, key] of keys.entries()) reader.read(key, sources.get(latin1(key)) as Source, ids[at]);
+  saveAll(Array.from(sources.values(), ({ stream }) => stream.prepare()));
+  return reader.batch.reply;
+}
+
+function acknowledge(context: CommandContext, slot: Slot, args: Args): Reply {
+  const stream = Stream.find(context, slot, arg(args, 0));
+  const group = stream === undefined ? undefined : Group.find(stream, arg(args, 1));
+  if (stream === undefined || group === undefined) return ZERO;
+  let acknowledged = 0;
+  const step = (id: EntryId): void => {
+    const pending = group.pending(id);
+    if (pending === undefined) return;
+    group.removePending(id, pending);
+    acknowledged += 1;
+  };
+  const ids = args.slice(2).map((text) => parseId(text));
+  eachWithPrefetch(ids, step, (id) => group.pending(id));
+  if (acknowledged > 0) stream.save();
+  return integer(acknowledged);
+}
+
+export const groupReadingCommands: readonly CommandSpec[] = defineCommands("stream", [
+  {
+    name: "xreadgroup",
+    syntax:
+      "XREADGROUP GROUP group consumer [COUNT count] [BLOCK milliseconds] [NOACK] STREAMS key [key ...] id [id ...]",
+    summary:
+      "Delivers new entries to a consumer (ID >), or returns its pending entries after an ID. With NOACK, the " +
+      "entries need no XACK.",
+    since: "5.0.0",
+    complexity: "O(M log N) to return M of N entries",
+    opcode: 460,
+    level: 2,
+    arity: -7,
+    flags: ["write", "blocking"],
+    keyUses: ["RO access"],
+    replies: ["named", "nilArray"],
+    ...streamReadHooks(true),
+    run: readGroup,
+  },
+  {
+    name: "xack",
+    syntax: "XACK key group id [id ...]",
+    summary: "Acknowledges entries for a consumer group and returns how many of them were pending.",
+    since: "5.0.0",
+    complexity: "O(M log N) for M IDs and N pending entries",
+    opcode: 461,
+    level: 2,
+    arity: -4,
+    flags: ["write", "fast"],
+    keys: ONE_KEY,
+    keyUses: ["RW update"],
+    replies: ["integer"],
+    run: acknowledge,
+  },
+]);

@@ -1,0 +1,317 @@
+import { assert, ByteReader, ByteWriter, compareBytes, EMPTY_BYTES } from "../../../base/index.ts";
+import { ElementBatch, type Tree } from "../../../storage/btree/index.ts";
+import { checkElementSize } from "../collections/collection.ts";
+import { type EntryId, ID_BYTES, ID_MAX, ID_ZERO } from "./id.ts";
+import type { Stream } from "./stream.ts";
+
+/**
+ * The state of a stream's consumer groups, stored as records in one tree that is ordered by record name. Integers in
+ * names are big-endian, so related records form a range that can be counted or removed without being read.
+ *
+ *   name                                        value
+ *   00 group name                               u32 group | last delivered ID | u64 entries-read + 1 (0: unknown)
+ *   01 u32 group 01 consumer name               u32 consumer | u64 seen time | u64 active time (0: never)
+ *   01 u32 group 02 u32 consumer                the consumer's name
+ *   01 u32 group 03 ID                          a pending entry: u32 consumer | u64 delivery time | u64 deliveries
+ *   01 u32 group 04 u32 consumer ID             empty: indexes the pending entries by consumer
+ */
+const GROUP_NAMES = 0;
+const OF_GROUPS = 1;
+const Part = { consumers: 1, names: 2, pending: 3, owned: 4 } as const;
+
+export interface Consumer {
+  readonly name: Uint8Array;
+  readonly number: number;
+  /** The time of the consumer's last attempt to read or claim entries. */
+  readonly seenMs: number;
+  /** The time at which the consumer last received an entry, or 0 if it never has. */
+  readonly activeMs: number;
+}
+
+export interface Pending {
+  /** The number of the consumer that owns the entry. */
+  readonly consumer: number;
+  readonly deliveredMs: number;
+  readonly deliveries: number;
+}
+
+const out = new ByteWriter(64);
+
+function name(first: number, rest: Uint8Array): Uint8Array {
+  const bytes = new Uint8Array(1 + rest.length);
+  bytes[0] = first;
+  bytes.set(rest, 1);
+  return bytes;
+}
+
+/** Builds the name of one of a group's records, or a prefix of such names, in the layout shown above. */
+function inGroup(group: number, part: number, consumer?: number, id: Uint8Array = EMPTY_BYTES): Uint8Array {
+  const head = consumer === undefined ? 6 : 10;
+  const bytes = new Uint8Array(head + id.length);
+  bytes[0] = OF_GROUPS;
+  putNumber(bytes, 1, group);
+  bytes[5] = part;
+  if (consumer !== undefined) putNumber(bytes, 6, consumer);
+  bytes.set(id, head);
+  return bytes;
+}
+
+function putNumber(bytes: Uint8Array, at: number, value: number): void {
+  bytes[at] = value >>> 24;
+  bytes[at + 1] = value >>> 16;
+  bytes[at + 2] = value >>> 8;
+  bytes[at + 3] = value;
+}
+
+function startsWith(bytes: Uint8Array, prefix: Uint8Array): boolean {
+  if (bytes.length < prefix.length) return false;
+  for (let at = 0; at < prefix.length; at += 1) if (bytes[at] !== prefix[at]) return false;
+  return true;
+}
+
+function rankOf(tree: Tree, tail: Uint8Array): number {
+  tree.seek(EMPTY_BYTES, tail);
+  return tree.rank();
+}
+
+/** Inserts or updates a record. */
+function set(tree: Tree, tail: Uint8Array, value: Uint8Array): void {
+  if (tree.seek(EMPTY_BYTES, tail)) tree.replace(value);
+  else {
+    checkElementSize(tail, value);
+    tree.insert(EMPTY_BYTES, tail, value);
+  }
+}
+
+function remove(tree: Tree, tail: Uint8Array): void {
+  const found = tree.seek(EMPTY_BYTES, tail);
+  assert(found, "a group's records and their index entries are consistent");
+  tree.remove();
+}
+
+/** Calls `visit` for each record with the given prefix, starting at `from`, until `visit` returns false. */
+function eachFrom(tree: Tree, from: Uint8Array, prefix: Uint8Array, visit: (rest: Uint8Array) => boolean): void {
+  tree.seek(EMPTY_BYTES, from);
+  for (let exists = tree.moveToElement(); exists; exists = tree.next()) {
+    const { tail } = tree;
+    if (!startsWith(tail, prefix) || !visit(tail.subarray(prefix.length))) return;
+  }
+}
+
+/** A consumer group. Changes to `lastId` and `read` take effect only with `save`. */
+export class Group {
+  readonly name: Uint8Array;
+  readonly number: number;
+  /** The ID of the last delivered entry. */
+  lastId: EntryId;
+  /** The `entries-read` counter (see `lag.ts`), or undefined if it is unknown. */
+  read: number | undefined;
+  readonly #tree: Tree;
+
+  private constructor(tree: Tree, given: Uint8Array, number: number, lastId: EntryId, read: number | undefined) {
+    this.#tree = tree;
+    this.name = given;
+    this.number = number;
+    this.lastId = lastId;
+    this.read = read;
+  }
+
+  static #at(tree: Tree, given: Uint8Array): Group {
+    const input = new ByteReader(tree.value);
+    const number = input.u32();
+    const lastId = input.take(ID_BYTES);
+    const read = input.u64();
+    return new Group(tree, given, number, lastId, read === 0 ? undefined : read - 1);
+  }
+
+  static find({ groups }: Stream, given: Uint8Array): Group | undefined {
+    return groups.seek(EMPTY_BYTES, name(GROUP_NAMES, given)) ? Group.#at(groups, given) : undefined;
+  }
+
+  /** Creates a group. The caller must have checked that the name is unused. */
+  static create(stream: Stream, given: Uint8Array, lastId: EntryId, read: number | undefined): Group {
+    const group = new Group(stream.groups, given, stream.nextNumber, lastId, read);
+    stream.nextNumber += 1;
+    group.save();
+    return group;
+  }
+
+  /** Returns all groups, ordered by name. */
+  static all({ groups }: Stream): Group[] {
+    const found: Group[] = [];
+    const prefix = Uint8Array.of(GROUP_NAMES);
+    eachFrom(groups, prefix, prefix, (given) => {
+      found.push(Group.#at(groups, given));
+      return true;
+    });
+    return found;
+  }
+
+  static count({ groups }: Stream): number {
+    return rankOf(groups, Uint8Array.of(OF_GROUPS));
+  }
+
+  save(): void {
+    out.reset();
+    out.u32(this.number);
+    out.bytes(this.lastId);
+    out.u64(this.read === undefined ? 0 : Math.min(this.read, Number.MAX_SAFE_INTEGER - 1) + 1);
+    set(this.#tree, name(GROUP_NAMES, this.name), out.copy());
+  }
+
+  /** Deletes the group with its consumers and pending entries. */
+  destroy(): void {
+    const tree = this.#tree;
+    const end = rankOf(tree, inGroup(this.number + 1, 0));
+    tree.removeRange(rankOf(tree, inGroup(this.number, 0)), end);
+    remove(tree, name(GROUP_NAMES, this.name));
+  }
+
+  #count(part: number, consumer?: number): number {
+    const end = consumer === undefined ? inGroup(this.number, part + 1) : inGroup(this.number, part, consumer + 1);
+    return rankOf(this.#tree, end) - rankOf(this.#tree, inGroup(this.number, part, consumer));
+  }
+
+  // --- Consumers
+
+  get consumerCount(): number {
+    return this.#count(Part.consumers);
+  }
+
+  #consumerName(given: Uint8Array): Uint8Array {
+    const prefix = inGroup(this.number, Part.consumers);
+    const bytes = new Uint8Array(prefix.length + given.length);
+    bytes.set(prefix);
+    bytes.set(given, prefix.length);
+    return bytes;
+  }
+
+  #consumerAt(given: Uint8Array): Consumer {
+    const input = new ByteReader(this.#tree.value);
+    return { name: given, number: input.u32(), seenMs: input.u64(), activeMs: input.u64() };
+  }
+
+  consumer(given: Uint8Array): Consumer | undefined {
+    return this.#tree.seek(EMPTY_BYTES, this.#consumerName(given)) ? this.#consumerAt(given) : undefined;
+  }
+
+  createConsumer(stream: Stream, given: Uint8Array, nowMs: number): Consumer {
+    const consumer = { name: given, number: stream.nextNumber, seenMs: nowMs, activeMs: 0 };
+    stream.nextNumber += 1;
+    this.saveConsumer(consumer);
+    set(this.#tree, inGroup(this.number, Part.names, consumer.number), given);
+    return consumer;
+  }
+
+  saveConsumer({ name: given, number, seenMs, activeMs }: Consumer): void {
+    out.reset();
+    out.u32(number);
+    out.u64(seenMs);
+    out.u64(activeMs);
+    set(this.#tree, this.#consumerName(given), out.copy());
+  }
+
+  /** Deletes a consumer and its pending entries, and returns the number of those entries. */
+  deleteConsumer({ name: given, number }: Consumer): number {
+    const tree = this.#tree;
+    const ids = this.pendingOf(number, ID_ZERO, Number.POSITIVE_INFINITY);
+    // A consumer can have hundreds of thousands of pending entries. Removing them in bulk writes each page once.
+    const removals = new ElementBatch(0, ids.length);
+    for (const id of ids) removals.add(EMPTY_BYTES, inGroup(this.number, Part.pending, undefined, id));
+    tree.removeAll(removals, removals.asGiven());
+    const first = rankOf(tree, inGroup(this.number, Part.owned, number));
+    tree.removeRange(first, first + ids.length);
+    remove(tree, inGroup(this.number, Part.names, number));
+    remove(tree, this.#consumerName(given));
+    return ids.length;
+  }
+
+  /** Returns all consumers, ordered by name. */
+  consumers(): Consumer[] {
+    const found: Consumer[] = [];
+    const prefix = inGroup(this.number, Part.consumers);
+    eachFrom(this.#tree, prefix, prefix, (given) => {
+      found.push(this.#consumerAt(given));
+      return true;
+    });
+    return found;
+  }
+
+  consumerName(number: number): Uint8Array {
+    const found = this.#tree.seek(EMPTY_BYTES, inGroup(this.number, Part.names, number));
+    assert(found, "the owner of a pending entry is a consumer of the group");
+    return this.#tree.value;
+  }
+
+  // --- Pending entries
+
+  get pendingCount(): number {
+    return this.#count(Part.pending);
+  }
+
+  pendingCountOf(consumer: number): number {
+    return this.#count(Part.owned, consumer);
+  }
+
+  pending(id: EntryId): Pending | undefined {
+    const found = this.#tree.seek(EMPTY_BYTES, inGroup(this.number, Part.pending, undefined, id));
+    return found ? pendingFrom(this.#tree.value) : undefined;
+  }
+
+  /** Inserts or updates a pending entry. `before` must be its current state, or undefined if it is not pending. */
+  setPending(id: EntryId, pending: Pending, before: Pending | undefined): void {
+    const tree = this.#tree;
+    out.reset();
+    out.u32(pending.consumer);
+    out.u64(pending.deliveredMs);
+    out.u64(pending.deliveries);
+    set(tree, inGroup(this.number, Part.pending, undefined, id), out.copy());
+    if (before?.consumer === pending.consumer) return;
+    if (before !== undefined) remove(tree, inGroup(this.number, Part.owned, before.consumer, id));
+    set(tree, inGroup(this.number, Part.owned, pending.consumer, id), EMPTY_BYTES);
+  }
+
+  removePending(id: EntryId, { consumer }: Pending): void {
+    remove(this.#tree, inGroup(this.number, Part.pending, undefined, id));
+    remove(this.#tree, inGroup(this.number, Part.owned, consumer, id));
+  }
+
+  /**
+   * Calls `visit` for each pending entry, starting at `from`, until `visit` returns false. `visit` must not modify the
+   * group.
+   */
+  eachPending(from: EntryId, visit: (id: EntryId, pending: Pending) => boolean): void {
+    const start = inGroup(this.number, Part.pending, undefined, from);
+    eachFrom(this.#tree, start, inGroup(this.number, Part.pending), (id) => visit(id, pendingFrom(this.#tree.value)));
+  }
+
+  /** Returns the IDs of the first and last pending entry. The group must have at least one. */
+  pendingBounds(): readonly [EntryId, EntryId] {
+    const tree = this.#tree;
+    const idAt = (index: number): EntryId => {
+      tree.seekAt(index);
+      return tree.tail.subarray(-ID_BYTES);
+    };
+    const end = rankOf(tree, inGroup(this.number, Part.pending + 1));
+    return [idAt(rankOf(tree, inGroup(this.number, Part.pending))), idAt(end - 1)];
+  }
+
+  /** Returns the IDs of up to `count` of a consumer's pending entries in the range [from, to]. */
+  pendingOf(consumer: number, from: EntryId, count: number, to: EntryId = ID_MAX): EntryId[] {
+    const found: EntryId[] = [];
+    if (count <= 0) return found;
+    const start = inGroup(this.number, Part.owned, consumer, from);
+    eachFrom(
+      this.#tree,
+      start,
+      inGroup(this.number, Part.owned, consumer),
+      (id) => compareBytes(id, to) <= 0 && found.push(id) < count,
+    );
+    return found;
+  }
+}
+
+function pendingFrom(value: Uint8Array): Pending {
+  const input = new ByteReader(value);
+  return { consumer: input.u32(), deliveredMs: input.u64(), deliveries: input.u64() };
+}

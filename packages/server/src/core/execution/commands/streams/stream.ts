@@ -1,0 +1,187 @@
+import { ByteReader, ByteWriter, EMPTY_BYTES, type Slot } from "../../../base/index.ts";
+import { type Cursor, PageMissing, type Tree } from "../../../storage/btree/index.ts";
+import { RowKind } from "../../../storage/store/index.ts";
+import {
+  type Collection,
+  type CollectionType,
+  checkElementSize,
+  findCollection,
+  openCollection,
+} from "../collections/collection.ts";
+import { InPlaceEditor } from "../collections/in-place-editor.ts";
+import type { CommandContext } from "../types.ts";
+import { type EntryId, ID_BYTES, ID_ZERO } from "./id.ts";
+
+/** Appends fill one leaf before they start the next. */
+const ENTRY_LEAF_BYTES = 4000;
+/** Consumer group state is updated at random positions, so its leaves are small. */
+const GROUP_LEAF_BYTES = 1024;
+
+/** The first tree holds the entries by ID. The second holds the consumer group state; see `groups.ts`. */
+const STREAM: CollectionType = {
+  kind: RowKind.stream,
+  shapes: [
+    { keyBytes: ID_BYTES, leafBytes: ENTRY_LEAF_BYTES },
+    { keyBytes: 0, leafBytes: GROUP_LEAF_BYTES },
+  ],
+  persistsWhenEmpty: true,
+};
+
+const out = new ByteWriter(64);
+
+/** Requests all missing rows together. Restarting the command once per row would take quadratic time. */
+export function prefetchRows(context: CommandContext, slot: Slot, keys: readonly Uint8Array[]): void {
+  for (const key of keys) context.get(slot, key);
+}
+
+/**
+ * Runs `step` for each item. If one item needs a page that is not in memory, `prefetch` is called for the remaining
+ * items, so that all their pages are fetched together instead of with one restart each.
+ */
+export function eachWithPrefetch<T>(items: readonly T[], step: (item: T) => void, prefetch: (item: T) => void): void {
+  let at = 0;
+  try {
+    for (; at < items.length; at += 1) step(items[at] as T);
+  } catch (error) {
+    if (!(error instanceof PageMissing)) throw error;
+    for (at += 1; at < items.length; at += 1) {
+      try {
+        prefetch(items[at] as T);
+      } catch (other) {
+        if (!(other instanceof PageMissing)) throw other;
+      }
+    }
+    throw error;
+  }
+}
+
+/** Calls `visit` with the cursor at each entry in the ID range [from, to], until `visit` returns false. */
+export function eachEntry(entries: Cursor, from: EntryId, to: EntryId, isReverse: boolean, visit: () => boolean): void {
+  if (isReverse) {
+    let exists = entries.seekLast(to, EMPTY_BYTES);
+    while (exists && entries.compareKey(from) >= 0 && visit()) exists = entries.previous();
+  } else {
+    entries.seek(from, EMPTY_BYTES);
+    let exists = entries.moveToElement();
+    while (exists && entries.compareKey(to) <= 0 && visit()) exists = entries.next();
+  }
+}
+
+/** The fast path for reading a stream's entries and for appending one. `Stream` is the slow path. */
+class StreamEditor extends InPlaceEditor {
+  /** A scratch copy of the head row's metadata: the last ID, the highest deleted ID and the entries-added counter. */
+  readonly #added = new Uint8Array(2 * ID_BYTES + 8);
+
+  /** The ID of the last entry ever added. */
+  get lastId(): EntryId {
+    return this.head.subarray(this.addedAt, this.addedAt + ID_BYTES);
+  }
+
+  /** Appends an entry. Returns false if nothing was changed and the caller must use the slow path. */
+  append(id: EntryId, fields: Uint8Array): boolean {
+    const { tree, addedAt } = this;
+    tree.seekAt(tree.count);
+    const edit = tree.inserting(id, EMPTY_BYTES, fields);
+    if (edit === undefined) return false;
+    const added = this.#added;
+    added.set(this.head.subarray(addedAt, addedAt + added.length));
+    added.set(id);
+    addOne(added, 2 * ID_BYTES);
+    this.note(0, edit, 1);
+    this.headEdit.replace(addedAt, added);
+    this.save();
+    return true;
+  }
+}
+
+/** Increments the little-endian integer that starts at `from`. */
+function addOne(bytes: Uint8Array, from: number): void {
+  let at = from;
+  for (; bytes[at] === 0xff; at += 1) bytes[at] = 0;
+  bytes[at] = (bytes[at] as number) + 1;
+}
+
+export const fastPath: StreamEditor = new StreamEditor(STREAM);
+
+/** The slow path for streams. The stream's metadata is stored in the head row, after the trees. */
+export class Stream {
+  readonly value: Collection;
+  /** Maps each entry's ID to its encoded fields. */
+  readonly entries: Tree;
+  /** The ID of the last entry ever added. */
+  lastId: EntryId = ID_ZERO;
+  /** The highest ID that XDEL has deleted. */
+  maxDeletedId: EntryId = ID_ZERO;
+  /** The number of entries ever added. */
+  added = 0;
+  /** The number that identifies the next group or consumer to be created. */
+  nextNumber = 1;
+
+  constructor(value: Collection) {
+    this.value = value;
+    this.entries = value.tree;
+    if (value.row === null) return;
+    const input = new ByteReader(value.stored.added);
+    this.lastId = input.take(ID_BYTES);
+    this.maxDeletedId = input.take(ID_BYTES);
+    this.added = input.u64();
+    this.nextNumber = input.u32();
+  }
+
+  get groups(): Tree {
+    return this.value.stored.tree(1);
+  }
+
+  static of(context: CommandContext, slot: Slot, key: Uint8Array): Stream {
+    return new Stream(openCollection(context, slot, key, STREAM));
+  }
+
+  static find(context: CommandContext, slot: Slot, key: Uint8Array): Stream | undefined {
+    const value = findCollection(context, slot, key, STREAM);
+    return value === undefined ? undefined : new Stream(value);
+  }
+
+  /** The ID of the first existing entry, or 0-0 if the stream is empty. */
+  get firstId(): EntryId {
+    return this.entries.count > 0 && this.entries.seekAt(0) ? this.entries.key.slice() : ID_ZERO;
+  }
+
+  /** The ID of the last existing entry, or 0-0 if the stream is empty. */
+  get topId(): EntryId {
+    return this.entries.count > 0 && this.entries.seekAt(this.entries.count - 1) ? this.entries.key.slice() : ID_ZERO;
+  }
+
+  /** Moves the cursor to an entry. Returns false if the entry does not exist. */
+  seek(id: EntryId): boolean {
+    return this.entries.seek(id, EMPTY_BYTES);
+  }
+
+  /** Returns the number of entries with a lower ID. */
+  rankOf(id: EntryId): number {
+    this.seek(id);
+    return this.entries.rank();
+  }
+
+  append(id: EntryId, fields: Uint8Array): void {
+    checkElementSize(EMPTY_BYTES, fields);
+    this.entries.seekAt(this.entries.count);
+    this.entries.insert(id, EMPTY_BYTES, fields);
+    this.lastId = id;
+    this.added += 1;
+  }
+
+  /** Serializes the metadata, and returns the collection for the caller to pass to `saveAll`. */
+  prepare(): Collection {
+    out.reset();
+    out.bytes(this.lastId);
+    out.bytes(this.maxDeletedId);
+    out.u64(this.added);
+    out.u32(this.nextNumber);
+    this.value.stored.added = out.copy();
+    return this.value;
+  }
+
+  save(): void {
+    this.prepare().save();
+  }
+}

@@ -1,0 +1,177 @@
+import { appended, EMPTY_BYTES, type Slot } from "../../base/index.ts";
+import { READS_NO_VALUE, RETURNS_VIEW } from "./costs.ts";
+import { defineCommands } from "./define.ts";
+import { err, NOT_AN_INTEGER } from "./errors.ts";
+import { parseInt64 } from "./integer-text.ts";
+import { bulk, integer } from "./replies.ts";
+import { growsTooLong, isString, putChanged, putString, toChange, valueTooLong, WRONG_TYPE } from "./string-row.ts";
+import { type CommandContext, type CommandSpec, NOT_RESIDENT, ONE_KEY, type Reply, ZERO } from "./types.ts";
+
+type Answer = Reply | typeof NOT_RESIDENT;
+
+const OFFSET_OUT_OF_RANGE = err("offset is out of range");
+const EMPTY = bulk(EMPTY_BYTES);
+
+function checkRange(args: readonly Uint8Array[]): Reply | undefined {
+  const valid = parseInt64(args[1] as Uint8Array) !== undefined && parseInt64(args[2] as Uint8Array) !== undefined;
+  return valid ? undefined : NOT_AN_INTEGER;
+}
+
+/** Returns true if both offsets are negative and the first is after the last. Such a range is empty at any length. */
+export const isInverted = (first: bigint, last: bigint): boolean => first < 0n && last < 0n && first > last;
+
+/** Resolves an inclusive range as Redis does: negative offsets count from the end. Returns undefined if it is empty. */
+export function rangeWithin(length: number, first: bigint, last: bigint): { from: number; to: number } | undefined {
+  // Rounding is harmless, because an offset that a double rounds is far outside any string.
+  let from = Number(first);
+  let to = Number(last);
+  if (from < 0) from = Math.max(0, length + from);
+  if (to < 0) to = Math.max(0, length + to);
+  if (to >= length) to = length - 1;
+  return from > to ? undefined : { from, to };
+}
+
+function getRange(context: CommandContext, slot: Slot, args: readonly Uint8Array[]): Answer {
+  const row = context.get(slot, args[0] as Uint8Array);
+  if (row === undefined) return NOT_RESIDENT;
+  if (!isString(row)) return WRONG_TYPE;
+  const first = parseInt64(args[1] as Uint8Array);
+  const last = parseInt64(args[2] as Uint8Array);
+  if (first === undefined || last === undefined) return NOT_AN_INTEGER;
+  if (row === null || isInverted(first, last)) return EMPTY;
+  const range = rangeWithin(row.payload.length, first, last);
+  return range === undefined ? EMPTY : bulk(row.payload.subarray(range.from, range.to + 1));
+}
+
+function setRange(context: CommandContext, slot: Slot, args: readonly Uint8Array[]): Answer {
+  const key = args[0] as Uint8Array;
+  const row = context.get(slot, key, true);
+  if (row === undefined) return NOT_RESIDENT;
+  if (!isString(row)) return WRONG_TYPE;
+  const length = row === null ? 0 : row.payload.length;
+  const offset = Number(parseInt64(args[1] as Uint8Array));
+  const part = args[2] as Uint8Array;
+  if (part.length === 0) return integer(length);
+  const payload = toChange(context, row, Math.max(length, offset + part.length));
+  payload.set(part, offset);
+  putChanged(context, slot, key, row, payload);
+  return integer(payload.length);
+}
+
+function checkSetRange(args: readonly Uint8Array[]): Reply | undefined {
+  const offset = parseInt64(args[1] as Uint8Array);
+  if (offset === undefined) return NOT_AN_INTEGER;
+  if (offset < 0n) return OFFSET_OUT_OF_RANGE;
+  const { length } = args[2] as Uint8Array;
+  // Writing nothing is valid at any offset.
+  return length === 0 ? undefined : growsTooLong(Number(offset) + length);
+}
+
+/**
+ * Commands on parts of a string. Rows are immutable, so each write creates a new one. Only APPEND can avoid the copy.
+ */
+export const stringRangeCommands: readonly CommandSpec[] = defineCommands("string", [
+  {
+    name: "append",
+    syntax: "APPEND key value",
+    summary: "Appends to a string, creating the key if needed, and returns the new length.",
+    since: "2.0.0",
+    complexity: "O(N) for a result of N bytes",
+    opcode: 14,
+    level: 1,
+    arity: 3,
+    flags: ["write", "denyoom", "fast"],
+    keys: ONE_KEY,
+    keyUses: ["RW insert"],
+    replies: ["integer"],
+    check: (args) => valueTooLong(args[1] as Uint8Array),
+    run(context, slot, args) {
+      const key = args[0] as Uint8Array;
+      const row = context.get(slot, key, true);
+      if (row === undefined) return NOT_RESIDENT;
+      if (!isString(row)) return WRONG_TYPE;
+      const part = args[1] as Uint8Array;
+      if (row === null) {
+        putString(context, slot, key, part, 0);
+        return integer(part.length);
+      }
+      const refusal = growsTooLong(row.payload.length + part.length);
+      if (refusal !== undefined) return refusal;
+      const payload = appended(row.payload, part);
+      putString(context, slot, key, payload, row.expiresAtMs);
+      return integer(payload.length);
+    },
+  },
+  {
+    name: "strlen",
+    syntax: "STRLEN key",
+    summary: "Returns the length of a string in bytes, or 0 if the key does not exist.",
+    since: "2.2.0",
+    complexity: "O(1)",
+    opcode: 15,
+    level: 1,
+    arity: 2,
+    flags: ["readonly", "fast"],
+    keys: ONE_KEY,
+    keyUses: ["RO"],
+    replies: ["integer"],
+    cost: READS_NO_VALUE,
+    run(context, slot, args) {
+      const row = context.head(slot, args[0] as Uint8Array);
+      if (row === undefined) return NOT_RESIDENT;
+      if (!isString(row)) return WRONG_TYPE;
+      return row === null ? ZERO : integer(row.payload.length);
+    },
+  },
+  {
+    name: "getrange",
+    syntax: "GETRANGE key start end",
+    summary: "Returns the bytes between two inclusive offsets. Negative offsets count from the end.",
+    since: "2.4.0",
+    complexity: "O(1)",
+    opcode: 16,
+    level: 1,
+    arity: 4,
+    flags: ["readonly"],
+    keys: ONE_KEY,
+    keyUses: ["RO access"],
+    replies: ["bulk"],
+    cost: RETURNS_VIEW,
+    check: checkRange,
+    run: getRange,
+  },
+  {
+    name: "substr",
+    syntax: "SUBSTR key start end",
+    summary: "Works like GETRANGE.",
+    since: "1.0.0",
+    complexity: "O(1)",
+    opcode: 17,
+    level: 1,
+    arity: 4,
+    flags: ["readonly"],
+    keys: ONE_KEY,
+    keyUses: ["RO access"],
+    replies: ["bulk"],
+    cost: RETURNS_VIEW,
+    check: checkRange,
+    run: getRange,
+  },
+  {
+    name: "setrange",
+    syntax: "SETRANGE key offset value",
+    summary: "Overwrites part of a string, padding it with zero bytes if needed, and returns the new length.",
+    since: "2.2.0",
+    complexity: "O(N) for a result of N bytes",
+    opcode: 18,
+    level: 1,
+    arity: 4,
+    flags: ["write", "denyoom"],
+    keys: ONE_KEY,
+    keyUses: ["RW update"],
+    replies: ["integer"],
+    cost: { growth: (args) => ((args[2] as Uint8Array).length === 0 ? 0 : Number(parseInt64(args[1] as Uint8Array))) },
+    check: checkSetRange,
+    run: setRange,
+  },
+]);

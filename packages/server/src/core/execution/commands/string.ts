@@ -1,0 +1,275 @@
+import { assert, type Slot } from "../../base/index.ts";
+import { newRow, RowKind } from "../../storage/store/index.ts";
+import { READS_NO_VALUE, RETURNS_VIEW } from "./costs.ts";
+import { defineCommands, type ShardCommand } from "./define.ts";
+import { SYNTAX_ERROR } from "./errors.ts";
+import { EX, type ExpireForm, PX } from "./expire-time.ts";
+import { isWord } from "./keywords.ts";
+import { expiryOf, stringOptions } from "./string-options.ts";
+import { bulkOf, isString, putString, valueTooLong, WRONG_TYPE } from "./string-row.ts";
+import {
+  type CommandContext,
+  type CommandSpec,
+  NIL,
+  NO_KEYS,
+  NOT_RESIDENT,
+  OK,
+  ONE,
+  ONE_KEY,
+  type Reply,
+  ZERO,
+} from "./types.ts";
+
+type Answer = Reply | typeof NOT_RESIDENT;
+
+/** Runs SET with options. This is a separate function so that plain SET allocates nothing for options. */
+function setWithOptions(context: CommandContext, slot: Slot, args: readonly Uint8Array[]): Answer {
+  const key = args[0] as Uint8Array;
+  const row = context.head(slot, key);
+  if (row === undefined) return NOT_RESIDENT;
+  const options = stringOptions("set", args);
+  if (options === undefined) return SYNTAX_ERROR;
+  let expiresAtMs = options.keepTtl && row !== null ? row.expiresAtMs : 0;
+  if (options.form !== undefined) {
+    const end = expiryOf("set", options.form, options.time as Uint8Array, context.nowMs);
+    if (typeof end !== "number") return end;
+    expiresAtMs = end;
+  }
+  let before: Reply | undefined;
+  if (options.get) {
+    const whole = context.get(slot, key);
+    if (whole === undefined) return NOT_RESIDENT;
+    if (!isString(whole)) return WRONG_TYPE;
+    before = bulkOf(whole);
+  }
+  if (row === null ? options.xx : options.nx) return before ?? NIL;
+  putString(context, slot, key, args[1] as Uint8Array, expiresAtMs);
+  return before ?? OK;
+}
+
+function checkSetOptions(args: readonly Uint8Array[]): Reply | undefined {
+  const options = stringOptions("set", args);
+  if (options === undefined) return SYNTAX_ERROR;
+  if (options.form === undefined) return undefined;
+  const end = expiryOf("set", options.form, options.time as Uint8Array, 0);
+  return typeof end === "number" ? undefined : end;
+}
+
+function hasGetOption(args: readonly Uint8Array[]): boolean {
+  for (let at = 2; at < args.length; at += 1) if (isWord(args[at] as Uint8Array, "get")) return true;
+  return false;
+}
+
+/** Implements SETEX and PSETEX, whose arguments are key, TTL and value. */
+function setWithExpiry(name: string, form: ExpireForm): Pick<ShardCommand, "check" | "run"> {
+  return {
+    check(args) {
+      const end = expiryOf(name, form, args[1] as Uint8Array, 0);
+      return typeof end === "number" ? valueTooLong(args[2] as Uint8Array) : end;
+    },
+    run(context, slot, args) {
+      const key = args[0] as Uint8Array;
+      if (context.exists(slot, key) === undefined) return NOT_RESIDENT;
+      const end = expiryOf(name, form, args[1] as Uint8Array, context.nowMs);
+      if (typeof end !== "number") return end;
+      putString(context, slot, key, args[2] as Uint8Array, end);
+      return OK;
+    },
+  };
+}
+
+function getAndSetExpiry(context: CommandContext, slot: Slot, args: readonly Uint8Array[]): Answer {
+  const key = args[0] as Uint8Array;
+  const row = context.get(slot, key);
+  if (row === undefined) return NOT_RESIDENT;
+  if (row === null) return NIL;
+  if (!isString(row)) return WRONG_TYPE;
+  const options = stringOptions("getex", args);
+  assert(options !== undefined, "GETEX was checked before it was replicated");
+  let { expiresAtMs } = row;
+  if (options.persist) expiresAtMs = 0;
+  if (options.form !== undefined) {
+    // The time is validated only here, because Redis does not report an invalid time for a missing key.
+    const end = expiryOf("getex", options.form, options.time as Uint8Array, context.nowMs);
+    if (typeof end !== "number") return end;
+    expiresAtMs = end;
+  }
+  if (expiresAtMs !== row.expiresAtMs) putString(context, slot, key, row.payload, expiresAtMs);
+  return bulkOf(row);
+}
+
+/** Commands on the whole value of one string. */
+export const stringCommands: readonly CommandSpec[] = defineCommands("string", [
+  {
+    name: "get",
+    syntax: "GET key",
+    summary: "Returns the string stored at a key, or null if the key does not exist.",
+    since: "1.0.0",
+    complexity: "O(1)",
+    opcode: 1,
+    level: 1,
+    arity: 2,
+    flags: ["readonly", "fast"],
+    keys: ONE_KEY,
+    keyUses: ["RO access"],
+    replies: ["bulk", "nil"],
+    cost: RETURNS_VIEW,
+    run(context, slot, args) {
+      const row = context.get(slot, args[0] as Uint8Array);
+      if (row === undefined) return NOT_RESIDENT;
+      return isString(row) ? bulkOf(row) : WRONG_TYPE;
+    },
+  },
+  {
+    name: "set",
+    syntax:
+      "SET key value [NX | XX] [GET] [EX seconds | PX milliseconds | EXAT unix-time-seconds | PXAT " +
+      "unix-time-milliseconds | KEEPTTL]",
+    summary:
+      "Stores a string, replacing a value of any type. NX requires a new key and XX an existing one. GET returns the " +
+      "previous string.",
+    since: "1.0.0",
+    complexity: "O(1)",
+    opcode: 2,
+    level: 1,
+    arity: -3,
+    flags: ["write", "denyoom"],
+    keys: ONE_KEY,
+    keyUses: ["RW access update variable_flags"],
+    replies: ["simple", "bulk", "nil"],
+    cost: { values: (args) => (hasGetOption(args) ? ONE_KEY : NO_KEYS) },
+    check(args) {
+      const refusal = valueTooLong(args[1] as Uint8Array);
+      return refusal !== undefined || args.length === 2 ? refusal : checkSetOptions(args);
+    },
+    run(context, slot, args) {
+      if (args.length > 2) return setWithOptions(context, slot, args);
+      const key = args[0] as Uint8Array;
+      if (context.exists(slot, key) === undefined) return NOT_RESIDENT;
+      // The store copies the payload.
+      const payload = args[1] as Uint8Array;
+      context.put(slot, key, newRow(RowKind.string, 0, context.version, payload));
+      return OK;
+    },
+  },
+  {
+    name: "setnx",
+    syntax: "SETNX key value",
+    summary: "Stores a string, but only if the key does not exist.",
+    since: "1.0.0",
+    complexity: "O(1)",
+    opcode: 5,
+    level: 1,
+    arity: 3,
+    flags: ["write", "denyoom", "fast"],
+    keys: ONE_KEY,
+    keyUses: ["OW insert"],
+    replies: ["integer"],
+    cost: READS_NO_VALUE,
+    check: (args) => valueTooLong(args[1] as Uint8Array),
+    run(context, slot, args) {
+      const key = args[0] as Uint8Array;
+      const row = context.head(slot, key);
+      if (row === undefined) return NOT_RESIDENT;
+      if (row !== null) return ZERO;
+      putString(context, slot, key, args[1] as Uint8Array, 0);
+      return ONE;
+    },
+  },
+  {
+    name: "setex",
+    syntax: "SETEX key seconds value",
+    summary: "Stores a string with a TTL in seconds.",
+    since: "2.0.0",
+    complexity: "O(1)",
+    opcode: 6,
+    level: 1,
+    arity: 4,
+    flags: ["write", "denyoom"],
+    keys: ONE_KEY,
+    keyUses: ["OW update"],
+    replies: ["simple"],
+    cost: READS_NO_VALUE,
+    ...setWithExpiry("setex", EX),
+  },
+  {
+    name: "psetex",
+    syntax: "PSETEX key milliseconds value",
+    summary: "Stores a string with a TTL in milliseconds.",
+    since: "2.6.0",
+    complexity: "O(1)",
+    opcode: 7,
+    level: 1,
+    arity: 4,
+    flags: ["write", "denyoom"],
+    keys: ONE_KEY,
+    keyUses: ["OW update"],
+    replies: ["simple"],
+    cost: READS_NO_VALUE,
+    ...setWithExpiry("psetex", PX),
+  },
+  {
+    name: "getset",
+    syntax: "GETSET key value",
+    summary: "Stores a string and returns the previous one.",
+    since: "1.0.0",
+    complexity: "O(1)",
+    opcode: 8,
+    level: 1,
+    arity: 3,
+    flags: ["write", "denyoom", "fast"],
+    keys: ONE_KEY,
+    keyUses: ["RW access update"],
+    replies: ["bulk", "nil"],
+    check: (args) => valueTooLong(args[1] as Uint8Array),
+    run(context, slot, args) {
+      const key = args[0] as Uint8Array;
+      const row = context.get(slot, key);
+      if (row === undefined) return NOT_RESIDENT;
+      if (!isString(row)) return WRONG_TYPE;
+      const before = bulkOf(row);
+      putString(context, slot, key, args[1] as Uint8Array, 0);
+      return before;
+    },
+  },
+  {
+    name: "getdel",
+    syntax: "GETDEL key",
+    summary: "Deletes a key and returns the string that it held.",
+    since: "6.2.0",
+    complexity: "O(1)",
+    opcode: 9,
+    level: 1,
+    arity: 2,
+    flags: ["write", "fast"],
+    keys: ONE_KEY,
+    keyUses: ["RW access delete"],
+    replies: ["bulk", "nil"],
+    run(context, slot, args) {
+      const key = args[0] as Uint8Array;
+      const row = context.get(slot, key);
+      if (row === undefined) return NOT_RESIDENT;
+      if (row === null) return NIL;
+      if (!isString(row)) return WRONG_TYPE;
+      const before = bulkOf(row);
+      context.delete(slot, key);
+      return before;
+    },
+  },
+  {
+    name: "getex",
+    syntax: "GETEX key [EX seconds | PX milliseconds | EXAT unix-time-seconds | PXAT unix-time-milliseconds | PERSIST]",
+    summary: "Returns the string stored at a key and optionally sets or removes its TTL.",
+    since: "6.2.0",
+    complexity: "O(1)",
+    opcode: 10,
+    level: 1,
+    arity: -2,
+    flags: ["write", "fast"],
+    keys: ONE_KEY,
+    keyUses: ["RW access update"],
+    replies: ["bulk", "nil"],
+    check: (args) => (stringOptions("getex", args) === undefined ? SYNTAX_ERROR : undefined),
+    run: getAndSetExpiry,
+  },
+]);

@@ -1,0 +1,182 @@
+import { assert } from "../../base/index.ts";
+import { aclCommands } from "./acl.ts";
+import { bitfieldCommands } from "./bitfield.ts";
+import { bitmapCommands } from "./bitmap.ts";
+import { bitmapCountCommands } from "./bitmap-count.ts";
+import { clientCommand } from "./client.ts";
+import { clusterCommands } from "./cluster.ts";
+import { blockingCommands } from "./collections/blocking.ts";
+import { hashCommands } from "./collections/hash.ts";
+import { hashFieldTtlCommands } from "./collections/hash-field-ttl.ts";
+import { listCommands } from "./collections/list.ts";
+import { setCommands } from "./collections/set.ts";
+import { sortedSetCommands } from "./collections/sorted-set-commands.ts";
+import { connectionCommands } from "./connection.ts";
+import { counterCommands } from "./counter.ts";
+import { databaseCommands } from "./databases.ts";
+import { evalCommands, restrictedScripts, scripts } from "./eval.ts";
+import { expiryCommands } from "./expiry.ts";
+import { genericCommands } from "./generic.ts";
+import { inspectCommands } from "./inspect.ts";
+import { keyspaceCommands } from "./keyspace.ts";
+import { lcsCommands } from "./lcs.ts";
+import { multiCommands } from "./multi.ts";
+import { operationsCommands } from "./operations.ts";
+import { pubsubCommands } from "./pubsub.ts";
+import { scriptingCommands } from "./scripting.ts";
+import { serverCommands } from "./server.ts";
+import { sessionCommands } from "./sessions.ts";
+import { streamInternals } from "./streams/blocking.ts";
+import { streamCommands } from "./streams/commands.ts";
+import { stringCommands } from "./string.ts";
+import { stringManyCommands } from "./string-many.ts";
+import { stringRangeCommands } from "./string-range.ts";
+import { type TransactionCommands, transactionCommands } from "./transaction.ts";
+import type { CommandSpec } from "./types.ts";
+
+/** Every command that clients can send, sorted by name. */
+export const allCommands: readonly CommandSpec[] = [
+  ...stringCommands,
+  ...stringManyCommands,
+  ...stringRangeCommands,
+  ...lcsCommands,
+  ...counterCommands,
+  ...bitmapCommands,
+  ...bitmapCountCommands,
+  ...bitfieldCommands,
+  ...hashCommands,
+  ...hashFieldTtlCommands,
+  ...blockingCommands,
+  ...listCommands,
+  ...setCommands,
+  ...sortedSetCommands,
+  ...streamCommands,
+  ...genericCommands,
+  ...databaseCommands,
+  ...expiryCommands,
+  ...inspectCommands,
+  ...keyspaceCommands,
+  ...multiCommands,
+  ...sessionCommands,
+  ...connectionCommands,
+  clientCommand,
+  ...pubsubCommands,
+  ...serverCommands,
+  ...aclCommands,
+  ...operationsCommands,
+  ...scriptingCommands,
+  ...evalCommands,
+  ...clusterCommands,
+].sort((left, right) => (left.name < right.name ? -1 : 1));
+
+/** The opcodes of the state machine's own log operations start here. */
+const OPCODES_END = 0xff00;
+
+/** The internal commands that implement EXEC and WATCH on a shard. */
+export const transactions: TransactionCommands = transactionCommands((opcode) => commandByOpcode(opcode));
+
+const byOpcode: readonly (CommandSpec | undefined)[] = indexByOpcode();
+
+function indexByOpcode(): (CommandSpec | undefined)[] {
+  const index: (CommandSpec | undefined)[] = [];
+  const subcommands = allCommands.flatMap((spec) => spec.subcommands ?? []);
+  const internal = [transactions, scripts, restrictedScripts, streamInternals].flatMap((specs) =>
+    Object.values<CommandSpec>(specs),
+  );
+  for (const spec of [...allCommands, ...subcommands, ...internal]) {
+    if (spec.opcode === 0) continue;
+    assert(
+      spec.run !== undefined && spec.opcode < OPCODES_END,
+      `${spec.name} needs a handler and an opcode below ${OPCODES_END}`,
+    );
+    const other = index[spec.opcode];
+    assert(
+      other === undefined || other.run === spec.run,
+      `${spec.name} and ${other?.name} must not share opcode ${spec.opcode}`,
+    );
+    index[spec.opcode] = other ?? spec;
+  }
+  return index;
+}
+
+/** One command for each opcode, in ascending order. */
+export const commandsByOpcode: readonly CommandSpec[] = byOpcode.filter((spec) => spec !== undefined);
+
+const writes: readonly boolean[] = Array.from(byOpcode, (spec) => spec?.flags.includes("write") === true);
+
+/** Returns true if the command has an opcode and changes the shard, and is therefore replicated. */
+export const isWrite = (spec: CommandSpec): boolean => writes[spec.opcode] === true;
+
+/** Finds the command for an opcode from a log entry or from another node. */
+export const commandByOpcode = (opcode: number): CommandSpec | undefined =>
+  opcode > 0 && opcode < byOpcode.length ? byOpcode[opcode] : undefined;
+
+/**
+ * A hash table that finds a command by a case-insensitive name inside a larger buffer. It is consulted for every
+ * command, so it hashes and compares the bytes in place instead of allocating a string.
+ */
+class NameIndex {
+  readonly #buckets: readonly (readonly { readonly name: string; readonly spec: CommandSpec }[])[];
+  readonly #mask: number;
+
+  constructor(specs: readonly CommandSpec[]) {
+    let size = 16;
+    while (size < specs.length * 4) size *= 2;
+    this.#mask = size - 1;
+    const buckets: { name: string; spec: CommandSpec }[][] = Array.from({ length: size }, () => []);
+    for (const spec of specs) {
+      const name = spec.name.slice(spec.name.indexOf("|") + 1);
+      let hash = name.length;
+      for (let i = 0; i < name.length; i += 1) hash = step(hash, name.charCodeAt(i));
+      buckets[hash & this.#mask]?.push({ name, spec });
+    }
+    this.#buckets = buckets;
+  }
+
+  find(bytes: Uint8Array, from: number, to: number): CommandSpec | undefined {
+    let hash = to - from;
+    for (let i = from; i < to; i += 1) hash = step(hash, lower(bytes[i] as number));
+    const bucket = this.#buckets[hash & this.#mask] as readonly { name: string; spec: CommandSpec }[];
+    for (let n = 0; n < bucket.length; n += 1) {
+      const entry = bucket[n] as { name: string; spec: CommandSpec };
+      if (isName(entry.name, bytes, from, to)) return entry.spec;
+    }
+    return undefined;
+  }
+}
+
+const step = (hash: number, byte: number): number => (Math.imul(hash, 31) + byte) | 0;
+const lower = (byte: number): number => (byte >= 0x41 && byte <= 0x5a ? byte + 0x20 : byte);
+
+function isName(name: string, bytes: Uint8Array, from: number, to: number): boolean {
+  if (name.length !== to - from) return false;
+  for (let i = 0; i < name.length; i += 1) {
+    if (name.charCodeAt(i) !== lower(bytes[from + i] as number)) return false;
+  }
+  return true;
+}
+
+const names = new NameIndex(allCommands);
+const subcommandNames = new Map<CommandSpec, NameIndex>();
+for (const spec of allCommands) {
+  if (spec.subcommands !== undefined) subcommandNames.set(spec, new NameIndex(spec.subcommands));
+}
+
+/** No command name is nearly this long. The limit keeps a client from making the node hash a huge argument. */
+const NAME_BYTES_MAX = 64;
+
+/** Finds the command whose name is `bytes[from .. to)`, ignoring case. */
+export const findCommand = (bytes: Uint8Array, from: number, to: number): CommandSpec | undefined =>
+  to - from <= NAME_BYTES_MAX ? names.find(bytes, from, to) : undefined;
+
+export const commandByName = (name: Uint8Array): CommandSpec | undefined => findCommand(name, 0, name.length);
+
+export const findSubcommand = (container: CommandSpec, name: Uint8Array): CommandSpec | undefined =>
+  name.length <= NAME_BYTES_MAX ? subcommandNames.get(container)?.find(name, 0, name.length) : undefined;
+
+/** Resolves a subcommand that runs on a shard, such as OBJECT ENCODING. Returns `spec` itself in all other cases. */
+export function shardCommandOf(spec: CommandSpec, args: readonly Uint8Array[]): CommandSpec {
+  const [name] = args;
+  const named = spec.subcommands === undefined || name === undefined ? undefined : findSubcommand(spec, name);
+  return named !== undefined && named.opcode > 0 ? named : spec;
+}

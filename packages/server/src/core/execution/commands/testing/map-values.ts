@@ -1,0 +1,58 @@
+import type { Slot } from "../../../base/index.ts";
+import { type PageEdit, pagesBelow, type UnlinkedPage } from "../../../storage/btree/index.ts";
+import type { CollectionPages } from "../index.ts";
+
+/**
+ * Stores collection pages in a map. Unlinked pages are collected at once, so every remaining page must belong to a
+ * collection.
+ */
+export class MapValues implements CollectionPages {
+  readonly pages: Map<string, Uint8Array> = new Map();
+  /** The pages that the test treats as not in memory. */
+  readonly absent: Set<string> = new Set();
+  readonly seeds: readonly [number, number] = [3, 4];
+  #values = 0;
+  #draws = 0;
+
+  page(_slot: Slot, value: number, page: number): Uint8Array | undefined {
+    const name = `${value}:${page}`;
+    if (this.absent.has(name)) return undefined;
+    const bytes = this.pages.get(name);
+    if (bytes === undefined) throw new Error(`there is no page ${name}`);
+    return bytes;
+  }
+
+  hasPage(_slot: Slot, value: number, page: number): boolean {
+    return this.pages.has(`${value}:${page}`);
+  }
+
+  failOnLostPage(value: number): void {
+    throw new Error(`value ${value} has lost a page`);
+  }
+
+  putPage(_slot: Slot, value: number, page: number, bytes: Uint8Array | null): void {
+    if (bytes === null) this.pages.delete(`${value}:${page}`);
+    else this.pages.set(`${value}:${page}`, bytes.slice());
+  }
+
+  editPage(slot: Slot, value: number, edit: PageEdit): void {
+    this.putPage(slot, value, edit.number, edit.applyToCopy(this.page(slot, value, edit.number) as Uint8Array));
+  }
+
+  unlink(slot: Slot, value: number, pages: readonly UnlinkedPage[]): void {
+    for (const { page, hasMore, hasOverflowPages } of pages) {
+      if (hasMore) this.unlink(slot, value, pagesBelow(this.page(slot, value, page) as Uint8Array, hasOverflowPages));
+      this.putPage(slot, value, page, null);
+    }
+  }
+
+  newValue(): number {
+    this.#values += 1;
+    return this.#values;
+  }
+
+  random(): number {
+    this.#draws = (this.#draws * 69_069 + 1) % 2 ** 32;
+    return this.#draws / 2 ** 32;
+  }
+}

@@ -1,0 +1,85 @@
+import { bytesEqual, WORK_PER_ARGUMENT_BYTES } from "../../base/index.ts";
+import { NO_WORK, readsValues, valueKeysOf } from "./costs.ts";
+import type { CommandSpec, TransactionBody, TransactionCosts, ValueRead } from "./types.ts";
+import { lastKey } from "./validate.ts";
+
+/**
+ * Returns the bytes that a command may add to rows beyond its own arguments. In a transaction, writes to the same key
+ * add up, because each creates a new value.
+ */
+export const growthOf = (spec: CommandSpec, args: readonly Uint8Array[]): number =>
+  spec.commandsIn === undefined ? (spec.cost.growth?.(args) ?? 0) : costsIn(spec.commandsIn(args)).growth;
+
+export function costsIn(commands: TransactionBody): TransactionCosts {
+  if (commands.costs === undefined) {
+    const costs = new CostAccumulator();
+    for (const { spec, args } of commands) costs.add(spec, args);
+    commands.costs = costs;
+  }
+  return commands.costs;
+}
+
+/** Returns true for a write that reads values and has a second key, such as COPY, RENAME or BITOP. */
+export function movesValues(spec: CommandSpec, args: readonly Uint8Array[]): boolean {
+  const { keys, flags } = spec;
+  return lastKey(keys, args.length) >= keys.first && readsValues(spec, args) && flags.includes("write");
+}
+
+/** Accumulates the estimated cost of a transaction while its commands are being queued or validated. */
+export class CostAccumulator implements TransactionCosts {
+  readonly #copies: boolean;
+  growth = 0;
+  growthMost = 0;
+  argumentBytes = 0;
+  work = 0;
+  moves = false;
+  readonly values: ValueRead[] = [];
+  readonly others: { readonly most: (lengths: readonly number[]) => number; readonly at: readonly number[] }[] = [];
+
+  /** Pass `copies` if the arguments are short-lived. Otherwise views of the keys are kept. */
+  constructor(copies = false) {
+    this.#copies = copies;
+  }
+
+  add(spec: CommandSpec, args: readonly Uint8Array[]): void {
+    const growth = spec.cost.growth?.(args) ?? 0;
+    let bytes = 0;
+    for (const arg of args) bytes += arg.length;
+    this.growth += growth;
+    this.growthMost = Math.max(this.growthMost, growth);
+    this.argumentBytes += bytes;
+    this.work += args.length * WORK_PER_ARGUMENT_BYTES + bytes + growth;
+    this.moves ||= movesValues(spec, args);
+    const keys = valueKeysOf(spec, args);
+    const most = spec.cost.workAtMost;
+    if (most === undefined) {
+      // A write reads the value and then creates a new copy of it.
+      const times = spec.flags.includes("write") ? 2 : 1;
+      for (const key of keys) this.#look(key, times);
+    } else {
+      const at = keys.map((key) => this.#look(key, 0));
+      if (most !== NO_WORK) this.others.push({ most, at });
+    }
+  }
+
+  /**
+   * Records a read and returns the value's index. Only consecutive reads of a key are merged, which is the common case.
+   */
+  #look(key: Uint8Array, work: number): number {
+    const last = this.values.at(-1);
+    if (last === undefined || !bytesEqual(last.key, key)) {
+      return this.values.push({ key: this.#copies ? key.slice() : key, times: 1, work }) - 1;
+    }
+    last.times += 1;
+    last.work += work;
+    return this.values.length - 1;
+  }
+}
+
+/** Returns an upper bound on a transaction's work if its values have at most these lengths. */
+export function workAtMost({ work, values, others }: TransactionCosts, lengths: readonly number[]): number {
+  let sum = work;
+  for (let at = 0; at < values.length; at += 1) sum += (values[at] as ValueRead).work * (lengths[at] as number);
+  for (const { most, at } of others) sum += most(at.map((place) => lengths[place] as number));
+  return sum;
+}

@@ -1,0 +1,153 @@
+import { assert, LEVEL_1, REPLY_BYTES_MAX, SherdError, type Slot, WORK_PER_ARGUMENT_BYTES } from "../../base/index.ts";
+import { defineInternalCommand } from "./define.ts";
+import { err, wrongArity } from "./errors.ts";
+import { runAtLevel1 } from "./level-1/transaction.ts";
+import { Overlay } from "./overlay.ts";
+import { replyBytes } from "./replies.ts";
+import { CostAccumulator } from "./transaction-costs.ts";
+import { decodeTransaction, type Transaction } from "./transaction-format.ts";
+import {
+  ALL_KEYS,
+  type CommandContext,
+  type CommandSpec,
+  NIL_ARRAY,
+  NO_KEYS,
+  NOT_RESIDENT,
+  type Reply,
+} from "./types.ts";
+import { arityFits } from "./validate.ts";
+import { isUnchanged, watch } from "./watch.ts";
+
+/**
+ * The internal commands that implement EXEC and WATCH on a shard. A whole transaction is encoded as one command, so it
+ * is applied atomically within one log entry, and a retry finds a single cached reply.
+ */
+export interface TransactionCommands {
+  /** Runs a read-only transaction. */
+  readonly read: CommandSpec;
+  /** Runs a transaction that writes but has no command with the flag `denyoom`. */
+  readonly write: CommandSpec;
+  /** Runs a transaction that may need more storage. */
+  readonly grow: CommandSpec;
+  /** Returns the versions of keys for WATCH. A missing key has version 0. */
+  readonly watch: CommandSpec;
+}
+
+type CommandOf = (opcode: number) => CommandSpec | undefined;
+type Flags = CommandSpec["flags"];
+
+const MALFORMED = err("malformed transaction");
+const REPLIES_TOO_LARGE = err(
+  `the transaction's replies exceed ${REPLY_BYTES_MAX} bytes; nothing was done. Read less at once.`,
+);
+
+export function transactionCommands(commandOf: CommandOf): TransactionCommands {
+  const inner: CommandOf = (opcode) => {
+    const spec = commandOf(opcode);
+    // Nested transactions are rejected, because a sender could nest them until the stack overflows.
+    return spec?.run === undefined || spec.commandsIn !== undefined ? undefined : spec;
+  };
+  // Caches the last decoded transaction while its bytes are alive. It is needed for the keys, the costs and the level.
+  let last: WeakMap<Uint8Array, Transaction> = new WeakMap();
+  const decodeMaybe = (args: readonly Uint8Array[]): Transaction | undefined => {
+    const bytes = args[0] as Uint8Array;
+    const known = last.get(bytes);
+    if (known !== undefined) return known;
+    const transaction = decodeTransaction(bytes, inner);
+    if (transaction !== undefined) last = new WeakMap([[bytes, transaction]]);
+    return transaction;
+  };
+  const decode = (args: readonly Uint8Array[]): Transaction => {
+    const transaction = decodeMaybe(args);
+    // The transaction was validated before it was replicated, by a node that knew all its commands.
+    if (transaction === undefined) throw new SherdError("SHERD_ENTRY_UNREADABLE", "A transaction cannot be decoded.");
+    return transaction;
+  };
+  const internal = (opcode: number, flags: Flags): CommandSpec =>
+    defineInternalCommand({
+      name: "exec",
+      opcode,
+      level: 1,
+      arity: 2,
+      flags,
+      keys: NO_KEYS,
+      keysIn: (args) => keysIn(decode(args)),
+      commandsIn: (args) => decode(args).commands,
+      check: (args) => check(decodeMaybe(args), flags.includes("write")),
+      run: (context, slot, args) =>
+        context.level === LEVEL_1 ? runAtLevel1(context, slot, decode(args)) : run(context, slot, decode(args)),
+    });
+  return {
+    read: internal(200, ["readonly"]),
+    write: internal(201, ["write"]),
+    grow: internal(202, ["write", "denyoom"]),
+    watch: defineInternalCommand({
+      name: "watch",
+      opcode: 203,
+      level: 1,
+      arity: -2,
+      flags: ["readonly", "fast"],
+      keys: ALL_KEYS,
+      run: watch,
+    }),
+  };
+}
+
+function keysIn({ watched, commands }: Transaction): Uint8Array[] {
+  return [...watched.map(({ key }) => key), ...commands.keys()];
+}
+
+/** Validates a transaction that another node has forwarded, as each command was validated when it was queued. */
+function check(transaction: Transaction | undefined, writes: boolean): Reply | undefined {
+  if (transaction === undefined) return MALFORMED;
+  const { watched, commands } = transaction;
+  const costs = new CostAccumulator();
+  let isEmpty = watched.length === 0;
+  for (const { spec, args } of commands) {
+    isEmpty = false;
+    if (!arityFits(spec, args.length)) return wrongArity(spec.name);
+    if (!writes && spec.flags.includes("write")) return MALFORMED;
+    const refusal = spec.check?.(args);
+    if (refusal !== undefined) return refusal;
+    costs.add(spec, args);
+  }
+  commands.costs = costs;
+  return isEmpty ? MALFORMED : undefined;
+}
+
+/**
+ * Runs a transaction. As in Redis, a failing command contributes its error as its reply, and the other commands still
+ * take effect. After a row is missed, execution continues without committing, so that all missing rows can be fetched
+ * together.
+ */
+function run(context: CommandContext, slot: Slot, transaction: Transaction): Reply | typeof NOT_RESIDENT {
+  const { parts } = context;
+  let progress = parts?.progress;
+  if (progress === undefined) {
+    const found = isUnchanged(context, slot, transaction);
+    if (found === false) return NIL_ARRAY;
+    const left = transaction.commands[Symbol.iterator]();
+    progress = { rows: new Overlay(context), items: [], bytes: 0, isComplete: found === true, next: undefined, left };
+  }
+  const { rows, items, left } = progress;
+  for (progress.next ??= left.next(); progress.next.done !== true; progress.next = left.next()) {
+    if (parts?.stop(rows.workLeft) === true) {
+      parts.progress = progress;
+      return NOT_RESIDENT;
+    }
+    const { spec, args, database } = progress.next.value;
+    assert(spec.run !== undefined, "every queued command has a handler");
+    if (!rows.charge(args.length * WORK_PER_ARGUMENT_BYTES)) return NOT_RESIDENT;
+    const reply = spec.run(rows, database === undefined ? slot : context.slotIn(database, slot), args);
+    // The command has exceeded the work limit, possibly through its writes.
+    if (!rows.charge(0)) return NOT_RESIDENT;
+    if (reply === NOT_RESIDENT) progress.isComplete = false;
+    if (reply === NOT_RESIDENT || !progress.isComplete) continue;
+    progress.bytes += replyBytes(reply);
+    if (progress.bytes > REPLY_BYTES_MAX) return REPLIES_TOO_LARGE;
+    items.push(reply);
+  }
+  if (!progress.isComplete || parts?.mayChange(rows.changes) === false) return NOT_RESIDENT;
+  rows.commit();
+  return { type: "array", items };
+}

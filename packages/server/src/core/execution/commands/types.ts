@@ -1,0 +1,456 @@
+import type { Level, Slot } from "../../base/index.ts";
+import type { PageEdit, UnlinkedPage } from "../../storage/btree/index.ts";
+import type { FoundKey, Row, RowHead, RowKind } from "../../storage/store/index.ts";
+import type { FamilyName } from "./families.ts";
+
+/** A reply, independent of the protocol. RESP2, RESP3 and gRPC each have their own encoding of it. */
+export type Reply =
+  | { readonly type: "simple"; readonly text: string }
+  | { readonly type: "bulk"; readonly bytes: Uint8Array }
+  /** A null: `$-1` in RESP2, `_` in RESP3. */
+  | { readonly type: "nil" }
+  /** A null where an array is expected: `*-1` in RESP2, `_` in RESP3. */
+  | { readonly type: "nilArray" }
+  /** `value` is a bigint only if a number would lose precision. Counters have 64 bits. */
+  | { readonly type: "integer"; readonly value: number | bigint }
+  /** `kind` is the first word that clients parse (ERR, MOVED, CLUSTERDOWN, INDETERMINATE, ...). */
+  | { readonly type: "error"; readonly kind: string; readonly text: string }
+  | { readonly type: "array"; readonly items: readonly Reply[] }
+  /** A map in RESP3, and a flat array of keys and values in RESP2. */
+  | { readonly type: "map"; readonly entries: readonly (readonly [Reply, Reply])[] }
+  /** An array of pairs in RESP3, and a flat array in RESP2. */
+  | { readonly type: "pairs"; readonly entries: readonly (readonly [Reply, Reply])[] }
+  /** A map in RESP3, and an array of pairs in RESP2. */
+  | { readonly type: "named"; readonly entries: readonly (readonly [Reply, Reply])[] }
+  | { readonly type: "set"; readonly items: readonly Reply[] }
+  | { readonly type: "double"; readonly value: number }
+  | { readonly type: "boolean"; readonly value: boolean }
+  /** `format` has three letters, such as `txt`. */
+  | { readonly type: "verbatim"; readonly format: string; readonly text: string }
+  /** An integer beyond 64 bits, which only scripts return. RESP2 encodes it as a bulk string. */
+  | { readonly type: "bigNumber"; readonly text: string }
+  /** An out-of-band message in RESP3, and an array in RESP2. Shards never return this type. */
+  | { readonly type: "push"; readonly items: readonly Reply[] }
+  /** Several replies to one command, such as one for each channel of SUBSCRIBE. Shards never return this type. */
+  | { readonly type: "several"; readonly replies: readonly Reply[] };
+
+export const OK: Reply = { type: "simple", text: "OK" };
+export const NIL: Reply = { type: "nil" };
+export const NIL_ARRAY: Reply = { type: "nilArray" };
+export const ZERO: Reply = { type: "integer", value: 0 };
+export const ONE: Reply = { type: "integer", value: 1 };
+
+/**
+ * The positions of a command's keys, as in Redis: the command name is at 0, and a negative `last` counts from the end.
+ * All three are 0 for a command without keys.
+ */
+export interface KeyPositions {
+  readonly first: number;
+  readonly last: number;
+  readonly step: number;
+}
+
+export const ONE_KEY = { first: 1, last: 1, step: 1 } as const;
+export const TWO_KEYS = { first: 1, last: 2, step: 1 } as const;
+export const ALL_KEYS = { first: 1, last: -1, step: 1 } as const;
+/** One key, after the name of a subcommand. */
+export const SUBCOMMAND_KEY = { first: 2, last: 2, step: 1 } as const;
+export const NO_KEYS = { first: 0, last: 0, step: 0 } as const;
+
+/**
+ * A handler returns this if it needs a row that is not in memory, or if it has exceeded its work limit. The handler
+ * must not have changed anything. The caller fetches the missing rows and runs the command again.
+ */
+export const NOT_RESIDENT: unique symbol = Symbol("not resident");
+
+export interface RowChange {
+  readonly slot: Slot;
+  readonly key: Uint8Array;
+  /** Null if the key is deleted. */
+  readonly row: Row | null;
+}
+
+/** Access to the B+tree pages of large collections (see `tree/`). Each page is stored as a row of its own. */
+export interface CollectionPages {
+  /** Returns undefined if the page is not in memory. The handler must then return `NOT_RESIDENT`. */
+  page(slot: Slot, value: number, page: number): Uint8Array | undefined;
+  /** Whether the page exists. Returns undefined if that is not in memory. The look-up is not charged to the command. */
+  hasPage(slot: Slot, value: number, page: number): boolean | undefined;
+  /** The value's pages have been overwritten. The caller must return NOT_RESIDENT, and the command fails without effect. */
+  failOnLostPage(value: number): void;
+  /**
+   * Writes a page, or deletes it if `bytes` is null. As with `CommandContext.put`, all reads must have succeeded first.
+   */
+  putPage(slot: Slot, value: number, page: number, bytes: Uint8Array | null): void;
+  /** Works like `putPage`, for a small change to a page. */
+  editPage(slot: Slot, value: number, edit: PageEdit): void;
+  /** Unlinks pages from their collection. The garbage collector deletes them and their subtrees in the background. */
+  unlink(slot: Slot, value: number, pages: readonly UnlinkedPage[]): void;
+  /** Allocates an id that no collection has had before. */
+  newValue(): number;
+  /** Returns a random number in [0, 1). In a write, every replica gets the same number. */
+  random(): number;
+  /** The seeds for hashing members, which keep clients from choosing members that collide. */
+  readonly seeds: readonly [number, number];
+}
+
+/** An in-place change to a row's payload. */
+export interface RowEdit {
+  /** The length of the payload before and after the change. */
+  readonly before: number;
+  readonly after: number;
+  /** The number of written bytes that the command is charged for. */
+  readonly bytes: number;
+  /** Applies the change to a buffer that starts with the payload and is large enough for the result. */
+  applyInPlace(room: Uint8Array): void;
+}
+
+/** A handler's view of its shard. Handlers run synchronously, one at a time. */
+export interface CommandContext {
+  /** The log time, which is the same on every replica. Handlers must never read a clock. */
+  readonly nowMs: number;
+  /** The version to store in the rows that this command writes. */
+  readonly version: number;
+  /** The format level whose rules apply to this command. */
+  readonly level: Level;
+  /**
+   * Returns the key's row, null if the key is missing or expired, or undefined if the row is not in memory. With
+   * `toChange`, the caller promises that it will put the payload neither into a reply nor into another row.
+   */
+  get(slot: Slot, key: Uint8Array, toChange?: boolean): Row | null | undefined;
+  /**
+   * Payloads that earlier commands of the same transaction created and that nothing else refers to. These may be
+   * changed in place. All other payloads are immutable and must be copied.
+   */
+  readonly own?: Set<Uint8Array>;
+  /** Works like `get`, but returns only the metadata, which can be in memory when the value is not. */
+  head(slot: Slot, key: Uint8Array): RowHead | null | undefined;
+  /**
+   * Estimates how often the key was accessed recently. Returns undefined in a write, whose reply must be deterministic.
+   */
+  accessCountOf(key: Uint8Array): number | undefined;
+  /**
+   * Returns whether the key exists, or undefined if that is unknown. For most keys, the key index answers this without
+   * a disk read. Use it in commands that only replace or delete a key.
+   */
+  exists(slot: Slot, key: Uint8Array): boolean | undefined;
+  /**
+   * Writes a row. Only write commands may call this, and only after every row that they depend on was found in memory.
+   * If the key held a different collection before, that collection's pages are freed.
+   */
+  put(slot: Slot, key: Uint8Array, row: Row): void;
+  /**
+   * Edits in place the row of a collection that `get` has just returned. This method is undefined inside transactions
+   * and scripts, which buffer their writes.
+   */
+  editRow?(slot: Slot, key: Uint8Array, edit: RowEdit): void;
+  /** Deletes a key and returns whether it existed. The caller must have looked the key up first. */
+  delete(slot: Slot, key: Uint8Array): boolean;
+  /**
+   * Applies several puts and deletes together. A collection that moves from one of the keys to another keeps its pages.
+   */
+  change(changes: readonly RowChange[]): void;
+  /**
+   * Returns true if a hash field with this expiry has not expired yet; 0 means no TTL. As for keys, expiry is decided
+   * by log time, and in a read also by the leader's clock.
+   */
+  isUnexpired(expiresAtMs: number): boolean;
+  readonly values: CollectionPages;
+  latin1(bytes: Uint8Array): string;
+  /** Translates the command's slot into the same slot of another database, given by the number that clients use. */
+  slotIn(database: number, slot: Slot): Slot;
+  /**
+   * The log position of the last SWAPDB that moved the slot's database, comparable with row versions. It is 0 below
+   * level 3.
+   */
+  lastSwapOf(slot: Slot): number;
+  /**
+   * Charges the command for work that it is about to do, in bytes scanned or the equivalent. Row lookups are charged
+   * automatically. If this returns false, the work limit is exceeded and the handler must return `NOT_RESIDENT`.
+   */
+  charge(bytes: number): boolean;
+  /**
+   * Returns the length of a key's payload, 0 for a missing key, or undefined if its metadata is not in memory. This
+   * does not count as an access to the key.
+   */
+  lengthOf(slot: Slot, key: Uint8Array): number | undefined;
+  /** The remaining budget of `charge`. */
+  readonly workLeft: number;
+  readonly scripts: Scripts;
+  readonly parts?: TransactionSlices | undefined;
+  /**
+   * Returns all keys that this shard has in the slot's database, in the same order on every replica. Only writes may
+   * call this. Returns undefined if the keys are not in memory.
+   */
+  keysOf(slot: Slot): readonly FoundKey[] | undefined;
+  /** Returns the number of those keys, including expired keys that have not been deleted yet. */
+  keyCount(slot: Slot): number | undefined;
+}
+
+/** A context that buffers the writes of a transaction and shows them to its later commands. */
+export interface TransactionRows extends CommandContext {
+  readonly changes: Iterable<RowChange>;
+  /** Applies the buffered writes to the underlying context. */
+  commit(): void;
+}
+
+/** The state of a transaction between two time slices. */
+export interface TransactionProgress {
+  readonly rows: TransactionRows;
+  readonly items: Reply[];
+  /** The total size of the replies in `items`. */
+  bytes: number;
+  /** True if no command has missed a row so far. */
+  isComplete: boolean;
+  /** The next command to run. `left` yields the commands after it. */
+  next: IteratorResult<QueuedCommand, void> | undefined;
+  readonly left: Iterator<QueuedCommand, void>;
+}
+
+/** Lets a long transaction run in several time slices. */
+export interface TransactionSlices {
+  /** Undefined until the transaction has been suspended for the first time. */
+  progress: TransactionProgress | undefined;
+  /** True if the last time slice ended before the transaction did. */
+  readonly isStopped: boolean;
+  /**
+   * Call before each command. If it returns true, the time slice is over and the handler must return `NOT_RESIDENT`.
+   */
+  stop(workLeft: number): boolean;
+  /** Call before committing. If it returns false, rows have been evicted and the handler must return `NOT_RESIDENT`. */
+  mayChange(changes: Iterable<RowChange>): boolean;
+}
+
+/** A script and its inputs. */
+export interface ScriptCall {
+  /** The source of the script or, if `bySha` is true, its SHA-1 in hex. */
+  readonly script: Uint8Array;
+  readonly bySha: boolean;
+  /** True for EVAL_RO and EVALSHA_RO, whose scripts must not write. */
+  readonly readOnly: boolean;
+  readonly keys: readonly Uint8Array[];
+  readonly args: readonly Uint8Array[];
+  /** The ACL rules of a restricted user, without passwords. Undefined if the user may do everything. */
+  readonly rules: string | undefined;
+}
+
+/** The script engine and script cache of a shard. `script/` implements this interface. */
+export interface Scripts {
+  /** Runs a script in the context of the command that carries it. */
+  run(context: CommandContext, slot: Slot, call: ScriptCall): Reply | typeof NOT_RESIDENT;
+  /** Caches a script until `clear` is called. Returns its SHA-1, or a compilation error. */
+  load(text: Uint8Array): Reply;
+  has(sha: Uint8Array): boolean;
+  /** Returns a batch of the scripts cached by `load`, each after its SHA-1. The batch starts after the given SHA-1. */
+  kept(behind: Uint8Array | undefined): Reply;
+  clear(): void;
+}
+
+export type CommandFlag =
+  | "write"
+  | "readonly"
+  | "denyoom"
+  | "fast"
+  | "admin"
+  | "loading"
+  | "stale"
+  | "noscript"
+  | "skip_slowlog"
+  | "no_auth"
+  | "allow_busy"
+  | "blocking"
+  | "pubsub";
+
+/**
+ * The positions of a command's channel arguments, counted as in `KeyPositions`, and what the command does with them.
+ */
+export interface ChannelSpec {
+  readonly first: number;
+  readonly last: number;
+  readonly step: number;
+  /** `pattern` subscribes to patterns. `unsubscribe` needs no ACL permission. */
+  readonly use: "publish" | "subscribe" | "pattern" | "unsubscribe";
+  /** True for shard channels, which cluster clients route by hash slot like keys. */
+  readonly sharded: boolean;
+}
+
+export type ReplyType = Exclude<Reply["type"], "error">;
+
+/**
+ * How a command uses a key, as the flags of a Redis key specification: RO (read), RW (read and write), OW (overwrite)
+ * or RM (remove), followed by the effects on the value. ACL rules for keys are checked against the effects.
+ */
+export type KeyUse =
+  `${"RO" | "RW" | "OW" | "RM"}${"" | " access"}${"" | " update" | " insert" | " delete"}${"" | " variable_flags"}`;
+
+/** Describes what a blocking command waits for. */
+export interface BlockingRequest {
+  readonly kind: RowKind;
+  readonly keys: readonly Uint8Array[];
+  /** For streams, the condition that each key must meet (see `streams/blocking.ts`). */
+  readonly marks?: readonly Uint8Array[];
+  /** 0 means no timeout. */
+  readonly timeoutMs: number;
+  /** The maximum number of elements that the command takes. */
+  readonly most: number;
+  /**
+   * Returns the arguments with which the command takes up to `most` elements from `keys[at]` alone. The remaining
+   * elements have been promised to other blocked clients.
+   */
+  readonly from: (at: number, most: number) => readonly Uint8Array[];
+  /**
+   * A read that runs once before the command blocks. `then` uses its reply to rewrite the arguments, for example to
+   * replace `$` in XREAD by the stream's last ID.
+   */
+  readonly before?: {
+    readonly spec: CommandSpec;
+    readonly args: readonly Uint8Array[];
+    readonly then: (reply: Reply) => readonly Uint8Array[];
+  };
+}
+
+/** One command of a transaction. */
+export interface QueuedCommand {
+  /** The default is the database of the transaction. */
+  readonly database?: number;
+  readonly spec: CommandSpec;
+  readonly args: readonly Uint8Array[];
+}
+
+/** A key whose value is read by consecutive commands of a transaction. */
+export interface ValueRead {
+  readonly key: Uint8Array;
+  /** The number of those commands. */
+  times: number;
+  /** Their total work, as a multiple of the value's length. */
+  work: number;
+}
+
+/** The estimated cost of a transaction, as a function of the lengths of its values. `workAtMost` evaluates it. */
+export interface TransactionCosts {
+  /** The sum of the commands' `CostEstimate.growth`. `growthMost` is the largest term of that sum. */
+  readonly growth: number;
+  readonly growthMost: number;
+  readonly argumentBytes: number;
+  /** The work that does not depend on the lengths of values. */
+  readonly work: number;
+  readonly values: readonly ValueRead[];
+  /** The work that is not proportional to the lengths. `at` has the indexes in `values` whose lengths `most` takes. */
+  readonly others: readonly { readonly most: (lengths: readonly number[]) => number; readonly at: readonly number[] }[];
+  /** True if a command may copy or move a value to another key. */
+  readonly moves: boolean;
+}
+
+/** The commands of an EXEC, in order. */
+export interface TransactionBody extends Iterable<QueuedCommand> {
+  /** Caches the result of `costsIn`, which is needed several times and is slow for thousands of commands. */
+  costs?: TransactionCosts;
+}
+
+/** What a command is expected to cost, in bytes read or copied. See `costs.ts`. */
+export interface CostEstimate {
+  /** The keys whose values the command reads. The default is all keys. The other keys need only their metadata. */
+  readonly values?: KeyPositions | ((args: readonly Uint8Array[]) => KeyPositions) | undefined;
+  /**
+   * An upper bound on the work for values of up to these lengths, excluding the arguments and `growth`. By default, a
+   * read costs the sum of the lengths, and a write twice that.
+   */
+  readonly workAtMost?: ((lengths: readonly number[]) => number) | undefined;
+  /**
+   * How many bytes the value may have beyond those in the arguments, which `check` has accepted. For example, a short
+   * SETRANGE can create a value of the maximum size.
+   */
+  readonly growth?: ((args: readonly Uint8Array[]) => number) | undefined;
+}
+
+/**
+ * Executes a command on a shard. `args` excludes the command name, and its views are valid only during the call. The
+ * caller has checked that all keys belong to `slot`, or to its shard if `slot` allows several slots.
+ */
+export type Handler = (context: CommandContext, slot: Slot, args: readonly Uint8Array[]) => Reply | typeof NOT_RESIDENT;
+
+/**
+ * Everything that the server knows about one command. Specs are created only by the functions of `define.ts`. COMMAND,
+ * the ACL categories and the command reference are all derived from them.
+ */
+export interface CommandSpec {
+  /** In lower case. A subcommand is named `container|subcommand`. */
+  readonly name: string;
+  readonly family: FamilyName | "internal";
+  /** In the notation of Redis' command reference: `[optional]`, `<one | other>`, `[repeated ...]`. */
+  readonly syntax: string;
+  /** One or two sentences for the command reference, COMMAND DOCS and HELP. */
+  readonly summary: string;
+  /** The Redis version that introduced the command. Empty for sherd's own commands. */
+  readonly since: string;
+  /** The time complexity in sherd, which can differ from that in Redis. */
+  readonly complexity?: string;
+  /**
+   * Identifies the command in log entries and in messages between nodes, so it must never be changed or reused. It is 0
+   * for commands that the client's node handles itself.
+   */
+  readonly opcode: number;
+  /** The lowest format level whose entries may contain the opcode. A replica of an older release would stop at it. */
+  readonly level: Level;
+  /** Replaces `level` for a command whose arguments determine the format level. */
+  readonly levelWith?: (args: readonly Uint8Array[]) => Level;
+  /** The number of arguments including the name, as in Redis. A negative arity -N means at least N. */
+  readonly arity: number;
+  readonly flags: readonly CommandFlag[];
+  /**
+   * The flags that COMMAND reports, if they differ from `flags`. sherd treats EVAL as a write, but Redis reports no
+   * such flag, because only running a script shows whether it writes.
+   */
+  readonly shownFlags?: readonly string[];
+  /** ACL categories in addition to those implied by the family and the flags. Subcommands inherit them. */
+  readonly aclCategories: readonly `@${string}`[];
+  readonly keys: KeyPositions;
+  /** Returns all keys of a command whose keys have no fixed positions. It takes precedence over `keys`. */
+  readonly keysIn?: (args: readonly Uint8Array[]) => readonly Uint8Array[];
+  /** Describes `keysIn` to clients: the position of the `numkeys` argument. */
+  readonly keyCount?: number;
+  /**
+   * Describes `keysIn` to clients: the keys are the first half of the arguments after the keyword `word`, which is
+   * searched for from position `from`.
+   */
+  readonly keyWord?: { readonly word: string; readonly from: number };
+  /** How the command uses each key, in order. The last item applies to all remaining keys. */
+  readonly keyUses: readonly KeyUse[];
+  /** True if the command may access keys that it does not declare, as a script does. */
+  readonly hidesKeys?: boolean;
+  readonly channels?: ChannelSpec;
+  /** The types that a successful reply can have. It is empty for commands without keys. */
+  readonly replies: readonly ReplyType[];
+  /** By default, a command is assumed to read the whole values of all its keys. */
+  readonly cost: CostEstimate;
+  /** Redis' command tips, which tell cluster clients how to route the command (see `tips.ts`). */
+  readonly tips?: readonly string[];
+  /** The subcommands of a container such as CLUSTER. The first argument selects one. */
+  readonly subcommands?: readonly CommandSpec[];
+  /** Returns the commands inside a transaction, in order. Only the internal EXEC commands have this. */
+  readonly commandsIn?: (args: readonly Uint8Array[]) => TransactionBody;
+  /**
+   * Makes this a blocking command. `run` never blocks: it returns null if there is no data, and the client's node then
+   * waits for what this function describes. It returns undefined if the command does not block with these arguments.
+   */
+  readonly blocks?: (args: readonly Uint8Array[]) => BlockingRequest | undefined;
+  /** True for a command without an opcode whose reply may be asynchronous. It cannot be queued in a transaction. */
+  readonly waits?: boolean;
+  /**
+   * Returns an error for arguments that are invalid in every state, before the command is replicated. Arguments that it
+   * accepts enter the log and must keep their meaning for ever, so it must reject options that are not implemented yet.
+   */
+  readonly check?: (args: readonly Uint8Array[]) => Reply | undefined;
+  /**
+   * Replaces `check` from level 3 on, and rejects more. Scripts in older entries must still see the errors of `check`.
+   */
+  readonly checkFromLevel3?: (args: readonly Uint8Array[]) => Reply | undefined;
+  readonly run?: Handler;
+  /**
+   * True if the reply holds no references into page memory. Replies are sent later, so otherwise the next write must
+   * copy the pages that this command read.
+   */
+  readonly isReplyOwn?: boolean;
+  /** True if the command works on a collection: a hash, list, set, sorted set or stream. */
+  readonly isOnCollection?: boolean;
+}

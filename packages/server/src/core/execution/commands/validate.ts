@@ -1,0 +1,114 @@
+import {
+  type GroupId,
+  hashSlotOf,
+  inAnySlots,
+  KEY_BYTES_MAX,
+  LEVEL_2,
+  LEVEL_3,
+  type Level,
+  type Slot,
+  slot as toSlot,
+} from "../../base/index.ts";
+import { crossShard, crossSlot, keyTooLong, wrongArity } from "./errors.ts";
+import { slotOfKey } from "./slots.ts";
+import type { CommandSpec, KeyPositions, Reply } from "./types.ts";
+
+const ALL_ARGUMENTS = { first: 1, last: -1, step: 1 } as const;
+
+/** Returns true if the command accepts this number of arguments, not counting its name. */
+export const arityFits = (spec: CommandSpec, args: number): boolean =>
+  spec.arity >= 0 ? args + 1 === spec.arity : args + 1 >= -spec.arity;
+
+/** Returns the index of the last key among `args` arguments, which exclude the command name. */
+export const lastKey = ({ last }: KeyPositions, args: number): number => (last < 0 ? args + last : last - 1);
+
+/** Returns the arguments at the given positions. */
+export function keysAt(positions: KeyPositions, args: readonly Uint8Array[]): Uint8Array[] {
+  const keys: Uint8Array[] = [];
+  if (positions.first === 0) return keys;
+  const last = lastKey(positions, args.length);
+  for (let at = positions.first - 1; at <= last; at += positions.step) keys.push(args[at] as Uint8Array);
+  return keys;
+}
+
+/** Returns the keys of a command. The caller must have checked the arity. */
+export const keysOf = (spec: CommandSpec, args: readonly Uint8Array[]): readonly Uint8Array[] =>
+  spec.keysIn === undefined ? keysAt(spec.keys, args) : spec.keysIn(args);
+
+/** Returns the channels or patterns that a command names. The caller must have checked the arity. */
+export function channelsOf({ channels }: CommandSpec, args: readonly Uint8Array[]): readonly Uint8Array[] {
+  if (channels === undefined) return [];
+  return args.slice(channels.first - 1, channels.last < 0 ? undefined : channels.last);
+}
+
+/**
+ * Maps a slot to its shard, or to undefined if no shard owns it. Passing this function to `validateCommand` allows a
+ * command's keys to be in any slots of one shard. Without it they must be in one slot, which is the rule for Redis
+ * Cluster clients.
+ */
+export type ShardOf = (slot: Slot) => GroupId | undefined;
+
+/** A key and its slot. */
+export interface KeyPlace {
+  readonly key: Uint8Array;
+  readonly slot: Slot;
+}
+
+/** Returns a CROSSSLOT error if one command cannot use both keys. */
+export function crossKeyError(first: KeyPlace, other: KeyPlace, shardOf: ShardOf | undefined): Reply | undefined {
+  if (hashSlotOf(other.slot) === hashSlotOf(first.slot)) return undefined;
+  if (shardOf === undefined) return crossSlot(first.key, first.slot, other.key, other.slot);
+  const [shard, otherShard] = [shardOf(first.slot), shardOf(other.slot)];
+  return shard === otherShard ? undefined : crossShard(first.key, shard, other.key, otherShard);
+}
+
+/** A script without keys runs on the shard of this slot. */
+const SLOT_WITHOUT_KEYS: Slot = toSlot(0);
+
+/** Returns the slot of the first key, or an error if a key is too long or the keys cannot be used together. */
+function slotOfAll(args: readonly Uint8Array[], positions: KeyPositions, shardOf: ShardOf | undefined): Slot | Reply {
+  const first = args[positions.first - 1];
+  if (first === undefined) return SLOT_WITHOUT_KEYS;
+  if (first.length > KEY_BYTES_MAX) return keyTooLong(first.length);
+  const slot = slotOfKey(first);
+  const last = lastKey(positions, args.length);
+  let isSpread = false;
+  for (let at = positions.first - 1 + positions.step; at <= last; at += positions.step) {
+    const key = args[at] as Uint8Array;
+    if (key.length > KEY_BYTES_MAX) return keyTooLong(key.length);
+    const other = slotOfKey(key);
+    if (other === slot) continue;
+    const refusal = crossKeyError({ key: first, slot }, { key, slot: other }, shardOf);
+    if (refusal !== undefined) return refusal;
+    isSpread = true;
+  }
+  return isSpread ? inAnySlots(slot) : slot;
+}
+
+/** Runs the command's own argument check for the given format level, and returns its error, if any. */
+export function checkArguments(spec: CommandSpec, args: readonly Uint8Array[], level: Level): Reply | undefined {
+  return ((level >= LEVEL_3 ? spec.checkFromLevel3 : undefined) ?? spec.check)?.(args);
+}
+
+/**
+ * Validates a command before it is dispatched: its arity, its own argument check, the key lengths, and that all keys
+ * share a slot or shard. Returns the slot of the first key, or the error to reply with.
+ *
+ * For commands from clients, pass the newest `level`. The default accepts everything that a node of an older release
+ * may have validated and forwarded.
+ */
+export function validateCommand(
+  spec: CommandSpec,
+  args: readonly Uint8Array[],
+  shardOf?: ShardOf,
+  level: Level = LEVEL_2,
+): Slot | Reply {
+  if (!arityFits(spec, args.length)) return wrongArity(spec.name);
+  if (spec.check !== undefined) {
+    const refusal = checkArguments(spec, args, level);
+    if (refusal !== undefined) return refusal;
+  }
+  return spec.keysIn === undefined
+    ? slotOfAll(args, spec.keys, shardOf)
+    : slotOfAll(spec.keysIn(args), ALL_ARGUMENTS, shardOf);
+}

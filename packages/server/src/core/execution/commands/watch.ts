@@ -1,0 +1,69 @@
+import { LEVEL_3, type Slot } from "../../base/index.ts";
+import { nextExpiryOf, PageMissing } from "../../storage/btree/index.ts";
+import { type RowHead, RowKind } from "../../storage/store/index.ts";
+import { Hash } from "./collections/hash-value.ts";
+import { integer } from "./replies.ts";
+import type { Transaction } from "./transaction-format.ts";
+import { type CommandContext, NOT_RESIDENT, type Reply } from "./types.ts";
+
+/**
+ * Returns the version that WATCH records for a key, or 0 if the key does not exist. One script can write a key in two
+ * databases with the same row version, so SWAPDB counts as a write of every key in both.
+ */
+const versionOf = (context: CommandContext, slot: Slot, row: RowHead | null): number =>
+  row === null ? 0 : Math.max(row.version, context.lastSwapOf(slot));
+
+/**
+ * Returns the time at which the next field of a hash expires, or 0 if none will. A field expires without a write, so
+ * the version does not show it. Returns undefined if rows are not in memory.
+ */
+function nextFieldExpiry(context: CommandContext, slot: Slot, key: Uint8Array): number | undefined {
+  const row = context.get(slot, key);
+  if (!row) return undefined;
+  const firstMs = nextExpiryOf(row.payload);
+  if (context.isUnexpired(firstMs)) return firstMs;
+  try {
+    return new Hash(context, slot, key, row).nextLiveExpiryMs;
+  } catch (error) {
+    if (error instanceof PageMissing) return undefined;
+    throw error;
+  }
+}
+
+/**
+ * Runs WATCH on the shard. The reply has the version of each key. From level 3 on, if a field of one of the keys is
+ * going to expire, one more item follows: the earliest such time.
+ */
+export function watch(context: CommandContext, slot: Slot, keys: readonly Uint8Array[]): Reply | typeof NOT_RESIDENT {
+  const items: Reply[] = [];
+  let isComplete = true;
+  let untilMs = Number.POSITIVE_INFINITY;
+  for (const key of keys) {
+    const row = context.head(slot, key);
+    if (row === undefined) isComplete = false;
+    else items.push(integer(versionOf(context, slot, row)));
+    if (row?.kind !== RowKind.hash || context.level < LEVEL_3) continue;
+    const expiryMs = nextFieldExpiry(context, slot, key);
+    if (expiryMs === undefined) isComplete = false;
+    else if (expiryMs > 0) untilMs = Math.min(untilMs, expiryMs);
+  }
+  if (Number.isFinite(untilMs)) items.push(integer(untilMs));
+  return isComplete ? { type: "array", items } : NOT_RESIDENT;
+}
+
+/** Returns true if no watched key has changed, or undefined if that depends on rows that are not in memory. */
+export function isUnchanged(
+  context: CommandContext,
+  slot: Slot,
+  { watched, watchedUntilMs }: Transaction,
+): boolean | undefined {
+  if (!context.isUnexpired(watchedUntilMs)) return false;
+  let isKnown = true;
+  for (const { key, version, database } of watched) {
+    const at = database === undefined ? slot : context.slotIn(database, slot);
+    const row = context.head(at, key);
+    if (row === undefined) isKnown = false;
+    else if (versionOf(context, at, row) !== version) return false;
+  }
+  return isKnown ? true : undefined;
+}

@@ -1,0 +1,63 @@
+import { COMMAND_VALUES_BYTES_MAX, type Slot, TRANSACTION_WORK_MAX, VALUE_BYTES_MAX } from "../../base/index.ts";
+import { valueKeyPositions } from "./costs.ts";
+import { costsIn, movesValues, workAtMost } from "./transaction-costs.ts";
+import type { CommandSpec, TransactionBody } from "./types.ts";
+import { lastKey } from "./validate.ts";
+
+/** Predicts the lengths of values in the future state to which a pending write will be applied. */
+export interface FutureLengths {
+  /** Returns an upper bound on the length that the key's value will have then. */
+  longest(slot: Slot, key: Uint8Array): number;
+  /** Reports that the write may copy or move a value to another key. */
+  moves(): void;
+}
+
+/**
+ * Estimates what applying a write costs each replica: the bytes of the values that it loads and creates, excluding its
+ * arguments and its `growth`. For strings this is an upper bound. The estimate of a transaction also includes
+ * everything that its commands scan or copy, which can be much more. Any other command copies a value at most once, so
+ * its work is at most twice the estimate.
+ */
+export function estimatedCostOf(
+  spec: CommandSpec,
+  slot: Slot,
+  args: readonly Uint8Array[],
+  lengths: FutureLengths,
+): number {
+  if (spec.commandsIn !== undefined) return costOfTransaction(spec.commandsIn(args), slot, args, lengths);
+  // A collection's head row is short at any size, and the pages that the command will touch cannot be predicted.
+  if (spec.isOnCollection === true) return 0;
+  const values = valueKeyPositions(spec, args);
+  if (values.first === 0) return 0;
+  let looked = 0;
+  for (let at = values.first - 1, last = lastKey(values, args.length); at <= last; at += values.step)
+    looked += lengths.longest(slot, args[at] as Uint8Array);
+  if (movesValues(spec, args)) lengths.moves();
+  return Math.min(COMMAND_VALUES_BYTES_MAX, looked);
+}
+
+function costOfTransaction(
+  commands: TransactionBody,
+  slot: Slot,
+  args: readonly Uint8Array[],
+  lengths: FutureLengths,
+): number {
+  const costs = costsIn(commands);
+  // No value can grow by more than the size of the encoded transaction plus the `growth` of its commands.
+  const growth = (args[0] as Uint8Array).length + costs.growth;
+  let looked = 0;
+  const longest = costs.values.map(({ key, times }) => {
+    const length = lengths.longest(slot, key);
+    looked += times * length;
+    return length;
+  });
+  /** `least` is a length that any of the values may have before it grows, because values can move between keys. */
+  const work = (least: number): number =>
+    workAtMost(
+      costs,
+      longest.map((length) => Math.min(VALUE_BYTES_MAX, Math.max(length, least) + growth)),
+    );
+  const most = work(costs.moves ? looked : 0);
+  if (costs.moves) lengths.moves();
+  return Math.min(COMMAND_VALUES_BYTES_MAX, looked) + Math.min(TRANSACTION_WORK_MAX, most);
+}

@@ -1,0 +1,312 @@
+import { ByteWriter, digitsOf, putDigits, unreachable, utf8Bytes } from "../../base/index.ts";
+import { NIL, OK, ONE, Packed, type Reply, ZERO } from "../commands/index.ts";
+
+const KIB = 1024;
+/**
+ * A value of at least this size is given to the socket without a copy. Smaller values are cheaper to copy into one
+ * buffer.
+ */
+export const REPLY_UNCOPIED_BYTES_MIN: number = 32 * KIB;
+
+const CR = 0x0d;
+const LF = 0x0a;
+const DIGIT_ZERO = 0x30;
+const DOLLAR = 0x24;
+const COLON = 0x3a;
+const PLUS = 0x2b;
+const MINUS = 0x2d;
+const COMMA = 0x2c;
+const STAR = 0x2a;
+const TILDE = 0x7e;
+const PERCENT = 0x25;
+
+const WIRE_OK = utf8Bytes("+OK\r\n");
+const WIRE_NIL_2 = utf8Bytes("$-1\r\n");
+const WIRE_NIL_ARRAY_2 = utf8Bytes("*-1\r\n");
+const WIRE_NIL_3 = utf8Bytes("_\r\n");
+const WIRE_PAIR = utf8Bytes("*2\r\n");
+const WIRE_ZERO = utf8Bytes(":0\r\n");
+const WIRE_ONE = utf8Bytes(":1\r\n");
+
+export type RespVersion = 2 | 3;
+
+/** Encodes one connection's replies as RESP, and buffers them until the connection is flushed. */
+export class ReplyWriter {
+  resp: RespVersion = 2;
+  #tail: ByteWriter = new ByteWriter(OUTPUT_BYTES_INITIAL);
+  /** The finished buffers that precede the tail: views of large values, and the output that came before each. */
+  #sealed: Uint8Array[] = [];
+  #sealedBytes = 0;
+
+  get length(): number {
+    return this.#sealedBytes + this.#tail.length;
+  }
+
+  /** The allocated size of the output buffers, of which `length` bytes are used. */
+  get capacityBytes(): number {
+    return this.#sealedBytes + this.#tail.raw.length;
+  }
+
+  /**
+   * Passes all output to `send`, in order. `send` returns true if the buffer may be reused, and false if it keeps the
+   * buffer. A large value is a view of a row's bytes, which is safe either way because those bytes never change.
+   */
+  drain(send: (bytes: Uint8Array) => boolean): void {
+    if (this.#sealed.length > 0) {
+      const sealed = this.#sealed;
+      this.#sealed = [];
+      this.#sealedBytes = 0;
+      for (const bytes of sealed) send(bytes);
+    }
+    if (this.#tail.length === 0) return;
+    const done = send(this.#tail.view());
+    const capacity = this.#tail.raw.length;
+    if (done && capacity <= SPARE_BYTES_MAX) {
+      this.#tail.reset();
+      if (capacity <= OUTPUT_BYTES_KEPT) return;
+      if (spares.length < SPARES_MAX) spares.push(this.#tail);
+    }
+    this.#tail = new ByteWriter(OUTPUT_BYTES_INITIAL);
+  }
+
+  /** Takes a buffer from the pool, if that avoids growing the current one. */
+  #takePooledBuffer(bytes: number): void {
+    const needed = this.#tail.length + bytes;
+    const spare = needed <= this.#tail.raw.length ? undefined : spares.at(-1);
+    if (spare === undefined || needed > spare.raw.length) return;
+    spares.pop();
+    spare.bytes(this.#tail.view());
+    this.#tail = spare;
+  }
+
+  reply(reply: Reply): void {
+    if (reply === OK) this.#tail.bytes(WIRE_OK);
+    else if (reply.type === "bulk") this.#bulk(reply.bytes);
+    else if (reply === NIL) this.#nil();
+    else if (reply === ONE) this.#tail.bytes(WIRE_ONE);
+    else if (reply === ZERO) this.#tail.bytes(WIRE_ZERO);
+    else if (reply instanceof Packed && (this.resp === 2 || !reply.isOfResp2)) this.#packed(reply);
+    else if (reply instanceof Packed && reply.type === "pairs" && reply.before.length === 0) this.#packedPairs(reply);
+    else this.#rare(reply);
+  }
+
+  #packed({ type, count, before, bytes }: Packed): void {
+    if (bytes.length < REPLY_UNCOPIED_BYTES_MIN) this.#takePooledBuffer(bytes.length + HEAD_BYTES_MAX);
+    if (this.resp === 2 || type === "array") this.#head(STAR, count);
+    else if (type === "set") this.#head(TILDE, count);
+    else this.#head(PERCENT, count / 2);
+    for (const part of before) this.encoded(part);
+    this.encoded(bytes);
+  }
+
+  /** In RESP3, each member and its score form an array of their own, and the score is a double. */
+  #packedPairs({ count, bytes }: Packed): void {
+    const out = this.#tail;
+    this.#head(STAR, count / 2);
+    // A double's prefix is never longer than the bulk string header that it replaces.
+    const first = out.skip(bytes.length + (count / 2) * WIRE_PAIR.length);
+    const { raw } = out;
+    let to = first;
+    for (let at = 0; at < bytes.length; ) {
+      for (const byte of WIRE_PAIR) raw[to++] = byte;
+      const member = bulkIn(bytes, at);
+      for (; at < member.end; at += 1) raw[to++] = bytes[at] as number;
+      const score = bulkIn(bytes, at);
+      raw[to++] = COMMA;
+      for (at = score.from; at < score.end; at += 1) raw[to++] = bytes[at] as number;
+    }
+    out.rewind(to);
+  }
+
+  #head(type: number, value: number): void {
+    const out = this.#tail;
+    const digits = digitsOf(value);
+    const at = out.skip(digits + 3);
+    out.raw[at] = type;
+    lineAt(out.raw, at + 1, digits, value);
+  }
+
+  /** Appends bytes that are already encoded, such as a message for several connections. Large parts are not copied. */
+  encoded(bytes: Uint8Array): void {
+    if (bytes.length < REPLY_UNCOPIED_BYTES_MIN) this.#tail.bytes(bytes);
+    else this.#seal(bytes);
+  }
+
+  #rare(reply: Reply): void {
+    switch (reply.type) {
+      case "simple":
+        return this.#line(PLUS, reply.text);
+      case "error":
+        // A script may return an error that is a single word.
+        return this.#line(MINUS, reply.text === "" ? reply.kind : `${reply.kind} ${reply.text}`);
+      case "nil":
+        return this.#nil();
+      case "nilArray":
+        return this.#tail.bytes(this.resp === 3 ? WIRE_NIL_3 : WIRE_NIL_ARRAY_2);
+      case "integer":
+        return this.#integer(reply.value);
+      case "bulk":
+        return this.#bulk(reply.bytes);
+      case "array":
+        return this.#items("*", reply.items);
+      case "push":
+        return this.#items(this.resp === 3 ? ">" : "*", reply.items);
+      case "several":
+        for (const each of reply.replies) this.reply(each);
+        return;
+      case "set":
+        return this.#items(this.resp === 3 ? "~" : "*", reply.items);
+      case "map":
+        this.#text(this.resp === 3 ? `%${reply.entries.length}\r\n` : `*${reply.entries.length * 2}\r\n`);
+        for (const [key, value] of reply.entries) {
+          this.reply(key);
+          this.reply(value);
+        }
+        return;
+      case "pairs":
+        return this.#pairs(reply.entries);
+      case "named":
+        if (this.resp === 3) return this.#rare({ type: "map", entries: reply.entries });
+        this.#text(`*${reply.entries.length}\r\n`);
+        for (const items of reply.entries) this.#items("*", items);
+        return;
+      case "double":
+        return this.#double(reply.value);
+      case "boolean":
+        if (this.resp === 3) return this.#text(reply.value ? "#t\r\n" : "#f\r\n");
+        return this.reply(reply.value ? ONE : ZERO);
+      case "bigNumber":
+        return this.resp === 3 ? this.#text(`(${reply.text}\r\n`) : this.#bulk(utf8Bytes(reply.text));
+      case "verbatim": {
+        const text = utf8Bytes(reply.text);
+        if (this.resp === 2) return this.#bulk(text);
+        this.#text(`=${text.length + 4}\r\n${reply.format}:`);
+        this.#tail.bytes(text);
+        return this.#text("\r\n");
+      }
+      default:
+        return unreachable(reply);
+    }
+  }
+
+  #nil(): void {
+    this.#tail.bytes(this.resp === 3 ? WIRE_NIL_3 : WIRE_NIL_2);
+  }
+
+  #items(type: string, items: readonly Reply[]): void {
+    this.#text(`${type}${items.length}\r\n`);
+    for (const item of items) this.reply(item);
+  }
+
+  #bulk(bytes: Uint8Array): void {
+    const length = bytes.length;
+    if (length >= REPLY_UNCOPIED_BYTES_MIN) return this.#largeBulk(bytes);
+    const out = this.#tail;
+    const digits = digitsOf(length);
+    let at = out.skip(digits + length + 5);
+    const raw = out.raw;
+    raw[at] = DOLLAR;
+    at = lineAt(raw, at + 1, digits, length);
+    raw.set(bytes, at);
+    at += length;
+    raw[at] = CR;
+    raw[at + 1] = LF;
+  }
+
+  #largeBulk(bytes: Uint8Array): void {
+    this.#text(`$${bytes.length}\r\n`);
+    this.#seal(bytes);
+    this.#text("\r\n");
+  }
+
+  #seal(bytes: Uint8Array): void {
+    this.#sealed.push(this.#tail.copy(), bytes);
+    this.#sealedBytes += this.#tail.length + bytes.length;
+    this.#tail.reset();
+  }
+
+  #integer(value: number | bigint): void {
+    if (typeof value === "bigint" || value < 0 || value > 0xffff_ffff) return this.#text(`:${value}\r\n`);
+    this.#head(COLON, value);
+  }
+
+  #pairs(entries: readonly (readonly [Reply, Reply])[]): void {
+    this.#text(`*${this.resp === 3 ? entries.length : entries.length * 2}\r\n`);
+    for (const pair of entries) {
+      if (this.resp === 3) this.#text("*2\r\n");
+      for (const one of pair) this.reply(one);
+    }
+  }
+
+  #double(value: number): void {
+    if (Number.isSafeInteger(value) && value >= 0) return this.#integralDouble(value);
+    const text = Number.isFinite(value) ? String(value) : Number.isNaN(value) ? "nan" : value > 0 ? "inf" : "-inf";
+    if (this.resp === 3) return this.#text(`,${text}\r\n`);
+    this.#head(DOLLAR, text.length);
+    this.#text(`${text}\r\n`);
+  }
+
+  #integralDouble(value: number): void {
+    if (this.resp === 3) return this.#head(COMMA, value);
+    const digits = digitsOf(value);
+    this.#head(DOLLAR, digits);
+    const out = this.#tail;
+    const at = out.skip(digits + 2);
+    lineAt(out.raw, at, digits, value);
+  }
+
+  /** Replaces line breaks in the text, because the client would read whatever follows one as another reply. */
+  #line(type: number, text: string): void {
+    this.#tail.u8(type);
+    this.#text(text.includes("\r") || text.includes("\n") ? text.replace(/[\r\n]/g, " ") : text);
+    this.#text("\r\n");
+  }
+
+  #text(text: string): void {
+    const out = this.#tail;
+    if (text.length > SHORT_TEXT_MAX) return out.bytes(utf8Bytes(text));
+    const before = out.length;
+    const at = out.skip(text.length);
+    const { raw } = out;
+    for (let i = 0; i < text.length; i += 1) {
+      const code = text.charCodeAt(i);
+      if (code > ASCII_MAX) {
+        out.rewind(before);
+        return out.bytes(utf8Bytes(text));
+      }
+      raw[at + i] = code;
+    }
+  }
+}
+
+/** Up to this length, a loop is faster than a call of the UTF-8 encoder. */
+const SHORT_TEXT_MAX = 32;
+const ASCII_MAX = 0x7f;
+
+const OUTPUT_BYTES_INITIAL = 1024;
+/** A buffer that grew beyond this size is released after it is sent, so that idle connections hold little memory. */
+const OUTPUT_BYTES_KEPT = 16 * 1024;
+/**
+ * Released buffers up to this size are pooled, because growing a buffer step by step costs as much as many commands.
+ */
+const SPARE_BYTES_MAX = 64 * 1024;
+const SPARES_MAX = 32;
+const spares: ByteWriter[] = [];
+/** The maximum length of an array header. */
+const HEAD_BYTES_MAX = 16;
+
+/** For the bulk string at `at`, returns the start of its text and the end of its line. */
+function bulkIn(bytes: Uint8Array, at: number): { readonly from: number; readonly end: number } {
+  let length = 0;
+  let from = at + 1;
+  for (; bytes[from] !== CR; from += 1) length = length * 10 + (bytes[from] as number) - DIGIT_ZERO;
+  return { from: from + 2, end: from + length + 4 };
+}
+
+/** Writes the number and a line ending, and returns the position after them. */
+function lineAt(raw: Uint8Array, at: number, digits: number, value: number): number {
+  const end = putDigits(raw, at, digits, value);
+  raw[end] = CR;
+  raw[end + 1] = LF;
+  return end + 2;
+}

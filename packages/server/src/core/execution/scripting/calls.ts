@@ -1,0 +1,266 @@
+import { assert, BumpAllocator, DATABASES, databaseOf, inDatabase, type Slot, u32At } from "../../base/index.ts";
+import { denialOf, isAlwaysAllowed, type User } from "../acl/index.ts";
+import {
+  arityFits,
+  bulk,
+  bulkText,
+  type CommandContext,
+  type CommandSpec,
+  commandByName,
+  databaseNamed,
+  type ErrorReply,
+  err,
+  isWrite,
+  NIL,
+  NOT_RESIDENT,
+  OK,
+  quoted,
+  type Reply,
+  type ScriptCalls,
+  type ShardOf,
+  shardCommandOf,
+  validateCommand,
+  ZERO,
+} from "../commands/index.ts";
+import { ReplyWriter } from "../resp/index.ts";
+import type { LuaHost, LuaInstance } from "./instance.ts";
+import { runKeyspaceCommand } from "./keyspace-commands.ts";
+import {
+  CALL_WORK_BYTES,
+  INSTRUCTION_WORK_BYTES,
+  SPECULATIVE_INSTRUCTIONS_MAX,
+  SPECULATIVE_ROWS_MAX,
+} from "./limits.ts";
+
+/** Thrown to abandon a run without effect. It unwinds through Lua, where `pcall` cannot catch it. */
+export const ABANDONED: unique symbol = Symbol("abandoned");
+
+const UNKNOWN = err("Unknown Redis command called from script");
+const WRONG_ARITY = err("Wrong number of args calling Redis command from script");
+const NOT_FROM_SCRIPT = err("This Redis command is not allowed from script");
+const NO_WRITES = err("Write commands are not allowed from read-only scripts.");
+const NOT_LOCAL = err("Script attempted to access a non local key in a cluster node");
+
+/** The error for a stream read with BLOCK. Other blocking commands behave in a script as if they had timed out. */
+const blockOption = (name: Uint8Array): ErrorReply =>
+  err(`${quoted(name)} command is not allowed with BLOCK option from scripts`);
+
+/** A side effect of a script other than a write. It is performed once, on the node that proposed the script. */
+export type Effect =
+  | { readonly type: "log"; readonly level: number; readonly text: Uint8Array }
+  | {
+      readonly type: "publish";
+      readonly sharded: boolean;
+      readonly channel: Uint8Array;
+      readonly message: Uint8Array;
+    };
+
+/** The parameters of one run. */
+export interface Run {
+  /** An overlay, which buffers the writes until the run has finished. */
+  readonly context: CommandContext;
+  /** The slot of a key in the script's shard. */
+  readonly slot: Slot;
+  readonly shardOf: ShardOf;
+  readonly readOnly: boolean;
+  /** True if the script runs as a read, outside the log. */
+  readonly isRead: boolean;
+  /** The user whose ACL rules apply, or undefined if the script is unrestricted. */
+  readonly user: User | undefined;
+  readonly instance: LuaInstance;
+  /** Collects the commands for MONITOR. Undefined if no client monitors. */
+  readonly trace: ScriptCalls | undefined;
+}
+
+/** Executes a script's `redis.call` requests through the command table. One instance serves all runs of a shard. */
+export class Calls implements LuaHost {
+  effects: Effect[] = [];
+  /**
+   * The number of calls that needed rows that were not in memory. Such calls return nil, and the run continues
+   * speculatively, without effect.
+   */
+  missed = 0;
+  #run!: Run;
+  /** The run's slot, in the currently selected database. */
+  #slot!: Slot;
+  readonly #writer: ReplyWriter = new ReplyWriter();
+  /** The instance's instruction budget at the time of the last charge. */
+  #budget = 0;
+
+  begin(run: Run, budget: number): void {
+    this.#run = run;
+    this.#slot = run.slot;
+    this.#budget = budget;
+    this.missed = 0;
+    if (this.effects.length > 0) this.effects = [];
+  }
+
+  call(request: Uint8Array, resp: 2 | 3): readonly Uint8Array[] {
+    this.charge(CALL_WORK_BYTES);
+    const reply = this.#execute(argumentsOf(request));
+    const writer = this.#writer;
+    writer.resp = resp;
+    writer.reply(reply);
+    const parts: Uint8Array[] = [];
+    writer.drain((bytes) => {
+      parts.push(bytes);
+      // The writer may reuse its buffer, because Lua copies the bytes before the next reply is written.
+      return true;
+    });
+    this.#limit();
+    return parts;
+  }
+
+  /**
+   * Charges the command for the instructions executed since the last charge, plus `bytes`. Throws `ABANDONED` if that
+   * exceeds the command's cost limit.
+   */
+  charge(bytes: number): void {
+    const { instance, context } = this.#run;
+    const left = instance.budget;
+    const work = (this.#budget - left) * INSTRUCTION_WORK_BYTES + bytes;
+    this.#budget = left;
+    if (!context.charge(work)) throw ABANDONED;
+  }
+
+  /** Lowers the instruction budget to what remains of the command's cost limit. */
+  #limit(): void {
+    const { instance, context } = this.#run;
+    const left = Math.floor(context.workLeft / INSTRUCTION_WORK_BYTES);
+    if (left >= this.#budget) return;
+    this.#budget = left;
+    instance.budget = left;
+  }
+
+  #execute(given: readonly Uint8Array[]): Reply {
+    const name = given[0];
+    const args = given.slice(1);
+    const found = commandByName(name as Uint8Array);
+    if (found === undefined) return UNKNOWN;
+    const spec = shardCommandOf(found, args);
+    if (!arityFits(spec, args.length)) return WRONG_ARITY;
+    const { readOnly, user, context, trace } = this.#run;
+    if (spec.flags.includes("noscript") || spec.level > context.level) return NOT_FROM_SCRIPT;
+    const denied = user === undefined ? undefined : denialIn(user, spec, args);
+    if (denied !== undefined) return denied;
+    if (readOnly && (isWrite(spec) || isPublish(spec))) return NO_WRITES;
+    const reply =
+      spec.opcode === 0 ? this.#executeWithoutOpcode(spec, args) : this.#executeOnShard(spec, name as Uint8Array, args);
+    if (reply !== NOT_FROM_SCRIPT && reply !== NOT_LOCAL) trace?.called(this.#selectedDatabase(), given);
+    return reply;
+  }
+
+  /** The number by which clients know the selected database. After SWAPDB it differs from the number in the slot. */
+  #selectedDatabase(): number {
+    for (let database = 0; ; database += 1) {
+      assert(database < DATABASES, "every stored database has a number for clients");
+      if (this.#run.context.slotIn(database, this.#slot) === this.#slot) return database;
+    }
+  }
+
+  #executeOnShard(spec: CommandSpec, name: Uint8Array, args: readonly Uint8Array[]): Reply {
+    const { shardOf, context } = this.#run;
+    const at = validateCommand(spec, args, shardOf, context.level);
+    if (typeof at !== "number") return at;
+    if (spec.family === "stream" && spec.blocks?.(args) !== undefined) return blockOption(name);
+    if (shardOf(at) !== shardOf(this.#slot)) return NOT_LOCAL;
+    assert(spec.run !== undefined, "a command with an opcode runs on a shard");
+    const reply = spec.run(context, inDatabase(databaseOf(this.#slot), at), args);
+    return reply === NOT_RESIDENT ? this.#miss() : reply;
+  }
+
+  #miss(): Reply {
+    const { instance, context } = this.#run;
+    // Abandon the run if it has exceeded a limit or has found enough missing rows for one fetch.
+    this.missed += 1;
+    if (!context.charge(0) || this.missed >= SPECULATIVE_ROWS_MAX) throw ABANDONED;
+    if (this.missed === 1 && this.#budget > SPECULATIVE_INSTRUCTIONS_MAX) {
+      this.#budget = SPECULATIVE_INSTRUCTIONS_MAX;
+      instance.budget = SPECULATIVE_INSTRUCTIONS_MAX;
+    }
+    return NIL;
+  }
+
+  /**
+   * Runs the few commands without an opcode that are meaningful in a script. Their replies depend on the log entry and
+   * the shard, never on the node.
+   */
+  #executeWithoutOpcode({ name }: CommandSpec, args: readonly Uint8Array[]): Reply {
+    const { context, isRead } = this.#run;
+    const keyspaceReply = runKeyspaceCommand(name, context, this.#slot, args, isRead);
+    if (keyspaceReply !== undefined) return keyspaceReply === NOT_RESIDENT ? this.#miss() : keyspaceReply;
+    const [first, second] = args;
+    switch (name) {
+      case "ping":
+        return first === undefined ? { type: "simple", text: "PONG" } : bulk(first);
+      case "echo":
+        return bulk(first as Uint8Array);
+      case "time": {
+        const { nowMs } = context;
+        const texts = [Math.floor(nowMs / 1000), (nowMs % 1000) * 1000].map((part) => bulkText(String(part)));
+        return { type: "array", items: texts };
+      }
+      case "select": {
+        const database = databaseNamed(first as Uint8Array);
+        if (typeof database !== "number") return database;
+        this.#slot = context.slotIn(database, this.#slot);
+        return OK;
+      }
+      case "publish":
+      case "spublish":
+        this.effects.push({
+          type: "publish",
+          sharded: name === "spublish",
+          channel: first as Uint8Array,
+          message: second as Uint8Array,
+        });
+        return ZERO;
+      default:
+        return NOT_FROM_SCRIPT;
+    }
+  }
+
+  allowed(request: Uint8Array): boolean | undefined {
+    const [name, ...args] = argumentsOf(request);
+    const found = commandByName(name as Uint8Array);
+    if (found === undefined) return undefined;
+    const { user } = this.#run;
+    return user === undefined || denialIn(user, shardCommandOf(found, args), args) === undefined;
+  }
+
+  log(level: number, text: Uint8Array): void {
+    this.effects.push({ type: "log", level, text: text.slice() });
+  }
+}
+
+const isPublish = ({ name }: CommandSpec): boolean => name === "publish" || name === "spublish";
+
+const DENIED: Readonly<Record<"command" | "key" | "channel", ErrorReply>> = {
+  command: err("The user executing the script can't run this command or subcommand"),
+  key: err("The user executing the script can't access at least one of the keys mentioned in the command arguments"),
+  channel: err("The user executing the script can't publish to the channel mentioned in the command"),
+};
+
+function denialIn(user: User, spec: CommandSpec, args: readonly Uint8Array[]): ErrorReply | undefined {
+  if (isAlwaysAllowed(spec)) return undefined;
+  const denial = denialOf(user, spec, args);
+  return denial && DENIED[denial.reason];
+}
+
+/** The chunks are small, because the key of each written row can keep one alive until the script finishes. */
+const pieces = new BumpAllocator(2_048);
+
+/**
+ * Decodes the arguments from a single copy of the request. The copy is needed because the next request overwrites this
+ * one, and rows retain the bytes that they are given.
+ */
+function argumentsOf(request: Uint8Array): Uint8Array[] {
+  const bytes = pieces.copy(request);
+  const args = new Array<Uint8Array>(u32At(bytes, 0));
+  for (let i = 0, at = 4; i < args.length; i += 1) {
+    const length = u32At(bytes, at);
+    args[i] = bytes.subarray(at + 4, at + 4 + length);
+    at += 4 + length;
+  }
+  return args;
+}

@@ -1,0 +1,206 @@
+import { assert, SherdError } from "../../base/index.ts";
+import { SCRIPT_MEMORY_BYTES_MAX } from "./limits.ts";
+
+/** The exports of the module built from `packages/lua/src`. Pointers are byte offsets into `memory`. */
+interface Exports {
+  readonly memory: WebAssembly.Memory;
+  readonly io: WebAssembly.Global;
+  readonly __stack_pointer: WebAssembly.Global;
+  init(): void;
+  reserve(bytes: number): number;
+  digest(length: number): void;
+  load(length: number, skipped: number): number;
+  run(seed: number): void;
+}
+
+/** The offsets of the fields of `Io` (packages/lua/src/runtime.h), in 32-bit words. */
+const Io = { out: 2, outLength: 3, top: 4, limit: 5, stopped: 6, budget: 7, low: 8, words: 9 } as const;
+
+/**
+ * Loop-free functions are not instrumented, so they can use this much C stack below the recorded low-water mark. The
+ * deepest of them, in printf, uses 9 KiB.
+ */
+const STACK_MARGIN_BYTES = 16 * 1024;
+
+/** The callbacks of a running script. Byte arguments are views that are valid only during the call. */
+export interface LuaHost {
+  /**
+   * Runs a command and returns its reply in the given RESP version. An exception aborts the run, and Lua cannot catch
+   * it.
+   */
+  call(request: Uint8Array, resp: 2 | 3): readonly Uint8Array[];
+  /** Returns whether the user may run the command, or undefined if the command does not exist. */
+  allowed(request: Uint8Array): boolean | undefined;
+  log(level: number, text: Uint8Array): void;
+}
+
+/** The reason why a run was aborted, which is the same on every replica. `depth` means that the C stack overflowed. */
+export type Stopped = "budget" | "memory" | "depth";
+const STOPS: readonly Stopped[] = ["depth", "budget", "memory"];
+
+/** A snapshot of Lua's memory, taken right after a script was compiled. */
+export type Image = Uint8Array;
+
+/**
+ * One instance of Redis' Lua. Every run starts from a restored memory image, so it is a function of the script, its
+ * arguments, the seed and the replies to its calls. The memory never grows, because growing could fail on only some
+ * replicas.
+ */
+export class LuaInstance {
+  readonly #exports: Exports;
+  readonly #bytes: Uint8Array;
+  readonly #view: DataView;
+  readonly #io: Int32Array;
+  /** The C stack occupies [0, stackTop). Static data and the heap are above it. */
+  readonly #stackTop: number;
+  readonly #empty: Image;
+
+  constructor(module: WebAssembly.Module, host: LuaHost) {
+    const given = (at: number, length: number): Uint8Array => this.#bytes.subarray(at, at + length);
+    const imports = {
+      call: (at: number, length: number, resp: 2 | 3): number => this.#writeInput(host.call(given(at, length), resp)),
+      allowed: (at: number, length: number): number => {
+        const allowed = host.allowed(given(at, length));
+        return allowed === undefined ? -1 : allowed ? 1 : 0;
+      },
+      log: (level: number, at: number, length: number): void => host.log(level, given(at, length)),
+    };
+    this.#exports = new WebAssembly.Instance(module, { host: imports }).exports as unknown as Exports;
+    const { buffer } = this.#exports.memory;
+    this.#bytes = new Uint8Array(buffer);
+    this.#view = new DataView(buffer);
+    this.#io = new Int32Array(buffer, this.#exports.io.value, Io.words);
+    this.#stackTop = this.#exports.__stack_pointer.value;
+    this.#exports.init();
+    this.#io[Io.limit] = SCRIPT_MEMORY_BYTES_MAX;
+    this.#bytes.fill(0, 0, this.#stackTop);
+    this.#io[Io.low] = this.#stackTop;
+    this.#empty = this.#snapshot();
+  }
+
+  /** The number of instructions that the run has left. */
+  get budget(): number {
+    return this.#io[Io.budget] as number;
+  }
+
+  set budget(instructions: number) {
+    this.#io[Io.budget] = instructions;
+  }
+
+  /** A copy of all memory that the last run used, except for the C stack. */
+  get touched(): Uint8Array {
+    return this.#snapshot();
+  }
+
+  /** Returns the SHA-1 of `text` in hex. */
+  sha1(text: Uint8Array): string {
+    this.#restore(this.#empty);
+    this.budget = 2 ** 31 - 1;
+    this.#exports.digest(this.#writeInput([text]));
+    let hex = "";
+    for (const digit of this.#output()) hex += String.fromCharCode(digit);
+    return hex;
+  }
+
+  /** Compiles `text` without its first `skipped` bytes. Returns the image, or the compile error as RESP. */
+  compile(text: Uint8Array, skipped: number, budget: number): { readonly image: Image } | Uint8Array | Stopped {
+    this.#restore(this.#empty);
+    this.budget = budget;
+    let failed = 0;
+    const stopped = this.#guard(() => {
+      failed = this.#exports.load(this.#writeInput([text]), skipped);
+    });
+    if (stopped !== undefined) return stopped;
+    return failed === 0 ? { image: this.#snapshot() } : this.#output();
+  }
+
+  /** Returns the reply as RESP, which is valid until the next call. Exceptions from `host.call` propagate. */
+  run(
+    image: Image,
+    keys: readonly Uint8Array[],
+    args: readonly Uint8Array[],
+    seed: number,
+    budget: number,
+  ): Uint8Array | Stopped {
+    this.#restore(image);
+    this.budget = budget;
+    const stopped = this.#guard(() => {
+      this.#writeLists(keys, args);
+      this.#exports.run(seed);
+    });
+    return stopped ?? this.#output();
+  }
+
+  #output(): Uint8Array {
+    const at = this.#io[Io.out] as number;
+    return this.#bytes.subarray(at, at + (this.#io[Io.outLength] as number));
+  }
+
+  /**
+   * Runs `step` and converts a WebAssembly trap into its reason. A trap occurs at the same instruction on every
+   * replica. An overflow of V8's own stack is local to this process, so it is thrown as an error instead. Replicas with
+   * the default stack size are unaffected, because the deepest possible script needs a third of it.
+   */
+  #guard(step: () => void): Stopped | undefined {
+    this.#io[Io.stopped] = 0;
+    try {
+      step();
+      return undefined;
+    } catch (cause) {
+      if (cause instanceof WebAssembly.RuntimeError) return STOPS[this.#io[Io.stopped] as number] as Stopped;
+      if (!(cause instanceof RangeError)) throw cause;
+      throw new SherdError("SHERD_STACK_TOO_SMALL", "A script came to the end of the process' stack.", { cause });
+    }
+  }
+
+  #snapshot(): Image {
+    return this.#bytes.slice(this.#stackTop, this.#io[Io.top]);
+  }
+
+  #restore(image: Image): void {
+    const bytes = this.#bytes;
+    const end = this.#stackTop + image.length;
+    const touched = this.#io[Io.top] as number;
+    const low = this.#io[Io.low] as number;
+    bytes.fill(0, Math.max(0, low - STACK_MARGIN_BYTES), this.#stackTop);
+    bytes.set(image, this.#stackTop);
+    this.#io[Io.low] = this.#stackTop;
+    if (touched > end) bytes.fill(0, end, touched);
+    // The stack pointer is a global outside the memory image, and an aborted run does not unwind it.
+    this.#exports.__stack_pointer.value = this.#stackTop;
+  }
+
+  /** Copies the parts into Lua's input buffer and returns their total length. */
+  #writeInput(parts: readonly Uint8Array[]): number {
+    let length = 0;
+    for (const part of parts) length += part.length;
+    let at = this.#exports.reserve(length);
+    for (const part of parts) {
+      this.#bytes.set(part, at);
+      at += part.length;
+    }
+    return length;
+  }
+
+  /** Writes KEYS and ARGV into Lua's input buffer, each as a count followed by length-prefixed strings. */
+  #writeLists(...lists: readonly (readonly Uint8Array[])[]): void {
+    let length = 0;
+    for (const list of lists) {
+      length += 4;
+      for (const one of list) length += 4 + one.length;
+    }
+    let at = this.#exports.reserve(length);
+    const end = at + length;
+    const view = this.#view;
+    for (const list of lists) {
+      view.setUint32(at, list.length, true);
+      at += 4;
+      for (const one of list) {
+        view.setUint32(at, one.length, true);
+        this.#bytes.set(one, at + 4);
+        at += 4 + one.length;
+      }
+    }
+    assert(at === end, "as many bytes are written as were reserved");
+  }
+}

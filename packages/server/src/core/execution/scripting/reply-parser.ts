@@ -1,0 +1,105 @@
+import { assert, latin1, smallCopy, utf8 } from "../../base/index.ts";
+import { NIL, OK, ONE, type Reply, ZERO } from "../commands/index.ts";
+
+const CR = 0x0d;
+
+/** Parses the reply of a script, which Lua returns as RESP3. The result does not reference `resp`. */
+export function replyOf(resp: Uint8Array): Reply {
+  const reader = new ReplyReader(resp);
+  return reader.next();
+}
+
+class ReplyReader {
+  readonly #bytes: Uint8Array;
+  #at = 0;
+
+  constructor(bytes: Uint8Array) {
+    this.#bytes = bytes;
+  }
+
+  next(): Reply {
+    const type = String.fromCharCode(this.#bytes[this.#at] as number);
+    const line = this.#line();
+    switch (type) {
+      case ":":
+        return integer(line);
+      case "$":
+        return { type: "bulk", bytes: smallCopy(this.#block(Number(line))) };
+      case "_":
+        return NIL;
+      case "+":
+        return line === "OK" ? OK : { type: "simple", text: utf8Of(line) };
+      case "-": {
+        const space = line.indexOf(" ");
+        if (space < 0 || space === line.length - 1) return { type: "error", kind: utf8Of(line), text: "" };
+        return { type: "error", kind: utf8Of(line.slice(0, space)), text: utf8Of(line.slice(space + 1)) };
+      }
+      case "*":
+        return { type: "array", items: this.#items(Number(line)) };
+      case "~":
+        return { type: "set", items: this.#items(Number(line)) };
+      case "%":
+        return {
+          type: "map",
+          entries: Array.from({ length: Number(line) }, () => [this.next(), this.next()] as const),
+        };
+      case "#":
+        return { type: "boolean", value: line === "t" };
+      case ",":
+        return { type: "double", value: doubleOf(line) };
+      case "(":
+        return { type: "bigNumber", text: utf8Of(line) };
+      default:
+        return this.#verbatim(type, Number(line));
+    }
+  }
+
+  #verbatim(type: string, length: number): Reply {
+    assert(type === "=", "Lua answers with RESP3");
+    const block = this.#block(length);
+    return { type: "verbatim", format: latin1(block.subarray(0, 3)), text: utf8(block.subarray(4)) };
+  }
+
+  #items(count: number): Reply[] {
+    const items: Reply[] = [];
+    for (let left = count; left > 0; left -= 1) items.push(this.next());
+    return items;
+  }
+
+  /** Reads the rest of the line after the type byte. */
+  #line(): string {
+    const bytes = this.#bytes;
+    const from = this.#at + 1;
+    const to = bytes.indexOf(CR, from);
+    this.#at = to + 2;
+    if (to - from > 32) return latin1(bytes.subarray(from, to));
+    let line = "";
+    for (let at = from; at < to; at += 1) line += String.fromCharCode(bytes[at] as number);
+    return line;
+  }
+
+  #block(length: number): Uint8Array {
+    const from = this.#at;
+    this.#at = from + length + 2;
+    return this.#bytes.subarray(from, from + length);
+  }
+}
+
+const utf8Of = (line: string): string => {
+  for (let at = 0; at < line.length; at += 1) {
+    if (line.charCodeAt(at) > 0x7f) return utf8(Uint8Array.from(line, (character) => character.charCodeAt(0)));
+  }
+  return line;
+};
+
+function integer(line: string): Reply {
+  if (line === "0") return ZERO;
+  if (line === "1") return ONE;
+  const value = Number(line);
+  return { type: "integer", value: Number.isSafeInteger(value) ? value : BigInt(line) };
+}
+
+function doubleOf(line: string): number {
+  if (line.endsWith("inf")) return line.startsWith("-") ? Number.NEGATIVE_INFINITY : Number.POSITIVE_INFINITY;
+  return Number(line);
+}

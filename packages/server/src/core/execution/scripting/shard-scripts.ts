@@ -1,0 +1,247 @@
+import { assert, latin1, type Slot, utf8Bytes } from "../../base/index.ts";
+import { readUser, type User } from "../acl/index.ts";
+import {
+  array,
+  bulk,
+  type CommandContext,
+  err,
+  errorReply,
+  NOT_RESIDENT,
+  Overlay,
+  type Reply,
+  type ScriptCall,
+  ScriptCalls,
+  type Scripts,
+  type ShardOf,
+  withScriptCalls,
+} from "../commands/index.ts";
+import { ABANDONED, Calls, type Effect } from "./calls.ts";
+import type { Compiled, ScriptEngine } from "./engine.ts";
+import { INSTRUCTION_WORK_BYTES, SCRIPT_TEXTS_BYTES_MAX } from "./limits.ts";
+import { replyOf } from "./reply-parser.ts";
+import type { ScriptTexts } from "./texts.ts";
+
+const NO_SCRIPT = errorReply("NOSCRIPT", "No matching script. Please use EVAL.");
+const DECLARES_WRITES = err("Can not execute a script with write flag using *_ro command.");
+const SCRIPTS_FULL = err(
+  `the shard's scripts exceed ${SCRIPT_TEXTS_BYTES_MAX} bytes: SCRIPT FLUSH drops those that nobody uses any more`,
+);
+const SHA_BYTES = 40;
+/** The size limit for one page of loaded scripts. The last script of a page may exceed it. */
+const SCRIPT_PAGE_BYTES = 1024 * 1024;
+/** The number of EVAL_RO scripts that a node caches per shard, because clients try EVALSHA_RO first. */
+const READ_TEXTS_MAX = 100;
+const READ_TEXT_BYTES_MAX = 64 * 1024;
+
+/** The scripting dependencies that all shards of a node share. */
+export interface ScriptDependencies {
+  readonly engine: ScriptEngine;
+  /** Looks a slot up in the cluster map. This is deterministic only because the slots of a shard never change. */
+  readonly shardOf: ShardOf;
+  /** Receives the side effects of the scripts that this node proposed or ran as reads. */
+  readonly onEffect: (effect: Effect) => void;
+  /**
+   * Returns whether replies should list the commands that their scripts called. This does not affect stored state or
+   * charged cost.
+   */
+  readonly isTracing?: () => boolean;
+}
+
+/** A script that a command has run. `text` is set if the command supplied the source. */
+interface Used {
+  readonly sha: string;
+  readonly text: Uint8Array | undefined;
+}
+
+/** The uncommitted results of the scripts that a command has run so far. */
+export interface ScriptProgress {
+  readonly runs: number;
+  readonly used: Used[];
+  readonly effects: Effect[];
+}
+
+/** Runs the scripts of one shard, on behalf of the command that is currently being applied or read. */
+export class ShardScripts implements Scripts {
+  readonly #dependencies: Omit<ScriptDependencies, "onEffect"> | undefined;
+  readonly #texts: ScriptTexts;
+  readonly #calls: Calls = new Calls();
+  /** True if the command is a read outside the log. A read may use scripts that are not in the replicated state. */
+  #isRead = false;
+  /** The scripts and side effects that are committed together with the command. */
+  #used: Used[] = [];
+  #effects: Effect[] = [];
+  #runs = 0;
+  /** The sources that EVAL_RO supplied. They are cached locally, because a read cannot change replicated state. */
+  readonly #read: Map<string, Uint8Array> = new Map();
+  /** Caches the user whose ACL rules were parsed last. */
+  #user: User | undefined;
+
+  constructor(dependencies: Omit<ScriptDependencies, "onEffect"> | undefined, texts: ScriptTexts) {
+    this.#dependencies = dependencies;
+    this.#texts = texts;
+  }
+
+  #lua(): Omit<ScriptDependencies, "onEffect"> {
+    assert(this.#dependencies !== undefined, "a shard that is asked for scripts was opened with Lua");
+    return this.#dependencies;
+  }
+
+  #engine(): ScriptEngine {
+    return this.#lua().engine;
+  }
+
+  /** Must be called when a command starts or restarts. */
+  begin(isRead: boolean): void {
+    this.#isRead = isRead;
+    if (this.#runs === 0) return;
+    this.#runs = 0;
+    this.#used = [];
+    this.#effects = [];
+  }
+
+  /** Call when the command yields before it has finished. Returns the state that `resume` needs. */
+  pause(): ScriptProgress {
+    const done = { runs: this.#runs, used: this.#used, effects: this.#effects };
+    this.#runs = 0;
+    this.#used = [];
+    this.#effects = [];
+    return done;
+  }
+
+  /** Call after `begin` to continue a command that was paused. */
+  resume({ runs, used, effects }: ScriptProgress): void {
+    this.#runs = runs;
+    this.#used = used;
+    this.#effects = effects;
+  }
+
+  /** True if the command has run a script. */
+  get ran(): boolean {
+    return this.#runs > 0;
+  }
+
+  /** The side effects of the command's scripts. */
+  get effects(): readonly Effect[] {
+    return this.#effects;
+  }
+
+  /**
+   * Call when the command has finished. Adds the sources that it supplied to the replicated state, and returns the side
+   * effects.
+   */
+  commit(): readonly Effect[] {
+    for (const { sha, text } of this.#used) this.#texts.used(sha, text);
+    return this.#effects;
+  }
+
+  run(context: CommandContext, slot: Slot, call: ScriptCall): Reply | typeof NOT_RESIDENT {
+    this.#runs += 1;
+    const script = call.bySha ? this.#findBySha(call.script, context) : this.#engine().compile(call.script);
+    if ("type" in script) return script;
+    const { declared, noWrites } = script.shebang;
+    if (call.readOnly && declared && !noWrites) return DECLARES_WRITES;
+    const overlay = new Overlay(context);
+    const trace = this.#lua().isTracing?.() === true ? new ScriptCalls() : undefined;
+    const reply = this.#execute(script, overlay, slot, call, trace);
+    if (reply === NOT_RESIDENT) return reply;
+    const text = call.bySha ? undefined : call.script;
+    if (!this.#isRead) this.#used.push({ sha: script.sha, text });
+    else if (text !== undefined) this.#remember(script.sha, text);
+    return withScriptCalls(reply, trace);
+  }
+
+  #execute(
+    script: Compiled,
+    overlay: Overlay,
+    slot: Slot,
+    call: ScriptCall,
+    trace: ScriptCalls | undefined,
+  ): Reply | typeof NOT_RESIDENT {
+    const calls = this.#calls;
+    const { instance, instructionsMax, stopped } = this.#engine();
+    const readOnly = call.readOnly || script.shebang.noWrites;
+    const budget = Math.min(instructionsMax, Math.floor(overlay.workLeft / INSTRUCTION_WORK_BYTES));
+    calls.begin(
+      {
+        context: overlay,
+        slot,
+        shardOf: this.#lua().shardOf,
+        readOnly,
+        isRead: this.#isRead,
+        user: this.#userOf(call.rules),
+        instance,
+        trace,
+      },
+      budget,
+    );
+    try {
+      const result = this.#engine().run(script, call.keys, call.args, this.#seed(overlay.version), budget, calls);
+      if (calls.missed > 0) return NOT_RESIDENT;
+      if (result === "budget" && budget < instructionsMax) {
+        // The command's cost limit was exceeded, not the script's instruction limit.
+        overlay.charge(overlay.workLeft + 1);
+        return NOT_RESIDENT;
+      }
+      if (typeof result === "string") return stopped[result];
+      calls.charge(result.length);
+      const reply = replyOf(result);
+      overlay.commit();
+      for (const effect of calls.effects) this.#effects.push(effect);
+      return reply;
+    } catch (error) {
+      if (error === ABANDONED) return NOT_RESIDENT;
+      throw error;
+    }
+  }
+
+  /** Returns a seed that differs for each run but is the same on every replica. `version` is unique to the command. */
+  #seed(version: number): number {
+    return (Math.imul(version % 2 ** 32, 0x9e3779b1) ^ Math.imul(this.#runs, 0x85ebca6b)) >>> 0;
+  }
+
+  #findBySha(name: Uint8Array, context: CommandContext): Compiled | Reply {
+    if (name.length !== SHA_BYTES) return NO_SCRIPT;
+    const sha = context.latin1(name).toLowerCase();
+    const text = this.#texts.get(sha) ?? this.#suppliedText(sha);
+    if (text === undefined) return NO_SCRIPT;
+    return this.#engine().cached(sha) ?? this.#engine().compile(text);
+  }
+
+  /** Returns a source supplied earlier by this command or, for a read, by an earlier read on this node. */
+  #suppliedText(sha: string): Uint8Array | undefined {
+    return this.#used.find((used) => used.sha === sha)?.text ?? (this.#isRead ? this.#read.get(sha) : undefined);
+  }
+
+  #remember(sha: string, text: Uint8Array): void {
+    if (text.length > READ_TEXT_BYTES_MAX || this.#read.has(sha)) return;
+    const [oldest] = this.#read.keys();
+    if (this.#read.size >= READ_TEXTS_MAX) this.#read.delete(oldest as string);
+    this.#read.set(sha, text.slice());
+  }
+
+  #userOf(rules: string | undefined): User | undefined {
+    if (rules === undefined) return undefined;
+    if (this.#user?.rules !== rules) this.#user = readUser({ name: "", rules });
+    return this.#user;
+  }
+
+  load(text: Uint8Array): Reply {
+    const script = this.#engine().compile(text);
+    if ("type" in script) return script;
+    return this.#texts.pin(script.sha, text) ? bulk(utf8Bytes(script.sha)) : SCRIPTS_FULL;
+  }
+
+  kept(after: Uint8Array | undefined): Reply {
+    const found = this.#texts.pinnedAfter(after === undefined ? "" : latin1(after).toLowerCase(), SCRIPT_PAGE_BYTES);
+    return array(found.flatMap(([sha, text]) => [bulk(utf8Bytes(sha)), bulk(text)]));
+  }
+
+  has(name: Uint8Array): boolean {
+    return name.length === SHA_BYTES && this.#texts.get(latin1(name).toLowerCase()) !== undefined;
+  }
+
+  clear(): void {
+    this.#read.clear();
+    this.#texts.clear();
+  }
+}

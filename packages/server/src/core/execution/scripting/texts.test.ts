@@ -1,0 +1,69 @@
+import { readFileSync } from "node:fs";
+import { expect, test } from "vitest";
+import { latin1Bytes } from "../../base/index.ts";
+import { EVICTABLE_SCRIPTS_MAX, SCRIPT_TEXTS_BYTES_MAX } from "./limits.ts";
+import { ScriptTexts } from "./texts.ts";
+
+/** A script store together with the rows that it has written. */
+class Stored {
+  texts = new ScriptTexts();
+  readonly rows: Map<string, Uint8Array> = new Map();
+
+  flush(): void {
+    this.texts.writeChanges(
+      (name, bytes) => void this.rows.set(name, bytes),
+      (name) => void this.rows.delete(name),
+    );
+  }
+
+  restart(): void {
+    this.flush();
+    this.texts = new ScriptTexts();
+    this.texts.load([...this.rows.keys()].reverse(), (name) => this.rows.get(name));
+  }
+}
+
+const text = (n: number): Uint8Array => latin1Bytes(`return ${n}`);
+
+test("golden rows: a script stored by SCRIPT LOAD and one stored by EVAL", () => {
+  const stored = new Stored();
+  stored.texts.pin("aa", text(1));
+  stored.texts.used("bb", text(2));
+  stored.flush();
+  const lines = Array.from(stored.rows, ([name, bytes]) => `${name} ${Buffer.from(bytes).toString("hex")}\n`).join("");
+  expect(lines).toBe(readFileSync(new URL("golden/texts.hex", import.meta.url), "utf8"));
+});
+
+test("scripts stored by EVAL are evicted in LRU order, identically with and without a restart", () => {
+  const [one, other] = [new Stored(), new Stored()];
+  for (let n = 0; n < 3 * EVICTABLE_SCRIPTS_MAX; n += 1) {
+    if (n % 97 === 0) other.restart();
+    for (const { texts } of [one, other]) {
+      if (n === 10) texts.pin("kept", text(-1));
+      if (n === 700) texts.pin("699", text(699));
+      texts.used("always", text(0));
+      texts.used(String(n), text(n));
+    }
+  }
+  for (const stored of [one, other]) stored.flush();
+  expect(one.texts.size).toBe(EVICTABLE_SCRIPTS_MAX + 2);
+  for (const name of ["kept", "699", "always", String(3 * EVICTABLE_SCRIPTS_MAX - 1)]) {
+    expect(one.texts.get(name), name).toBeDefined();
+  }
+  expect(one.texts.get("700")).toBeUndefined();
+  expect(one.rows).toEqual(other.rows);
+});
+
+test("pinned scripts have a size limit, and displace evictable ones", () => {
+  const { texts } = new Stored();
+  const large = (fill: number): Uint8Array => new Uint8Array(SCRIPT_TEXTS_BYTES_MAX / 4).fill(fill);
+  texts.used("passing", large(0));
+  for (const n of [1, 2, 3, 4]) expect(texts.pin(String(n), large(n))).toBe(true);
+  expect(texts.get("passing")).toBeUndefined();
+  expect(texts.pin("5", text(5))).toBe(false);
+  texts.used("6", text(6));
+  expect(texts.get("6")).toBeUndefined();
+  texts.clear();
+  expect(texts.size).toBe(0);
+  expect(texts.pin("5", text(5))).toBe(true);
+});

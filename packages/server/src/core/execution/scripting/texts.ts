@@ -1,0 +1,160 @@
+import { ByteReader, ByteWriter } from "../../base/index.ts";
+import { EVICTABLE_SCRIPTS_MAX, SCRIPT_TEXTS_BYTES_MAX } from "./limits.ts";
+
+/**
+ * A script's row is named `script:` followed by its SHA-1 in hex. It contains a u8 format, a u8 pinned flag, a u64
+ * sequence number and the source.
+ */
+const PREFIX = "script:";
+const FORMAT = 1;
+
+interface Text {
+  readonly bytes: Uint8Array;
+  /** True if SCRIPT LOAD stored the script, which then stays until SCRIPT FLUSH. */
+  readonly pinned: boolean;
+  /** The LRU position of an evictable script. A lower number means that the script was used less recently. */
+  readonly number: number;
+}
+
+/**
+ * The sources of a shard's scripts, by SHA-1. They are replicated state, so a script that one client has loaded is
+ * available to all clients under any leader, and all replicas evict the same scripts.
+ */
+export class ScriptTexts {
+  readonly #pinned: Map<string, Text> = new Map();
+  /** The scripts that only EVAL stored, in LRU order. */
+  readonly #evictable: Map<string, Text> = new Map();
+  readonly #changed: Set<string> = new Set();
+  #number = 0;
+  #bytes = 0;
+
+  static readonly rowPrefix: string = PREFIX;
+
+  get size(): number {
+    return this.#pinned.size + this.#evictable.size;
+  }
+
+  get(sha: string): Uint8Array | undefined {
+    return (this.#pinned.get(sha) ?? this.#evictable.get(sha))?.bytes;
+  }
+
+  /** Stores a script until `clear`. Returns false if the pinned scripts would exceed their size limit. */
+  pin(sha: string, bytes: Uint8Array): boolean {
+    if (this.#pinned.has(sha)) return true;
+    let pinnedBytes = bytes.length;
+    for (const text of this.#pinned.values()) pinnedBytes += text.bytes.length;
+    if (pinnedBytes > SCRIPT_TEXTS_BYTES_MAX) return false;
+    this.#remove(sha);
+    this.#add(sha, { bytes: bytes.slice(), pinned: true, number: 0 });
+    this.#evict();
+    return true;
+  }
+
+  /**
+   * Returns one page of pinned scripts in SHA-1 order, starting after the SHA-1 `after`. The page ends with the script
+   * that reaches the size limit `bytes`.
+   */
+  pinnedAfter(after: string, bytes: number): readonly (readonly [sha: string, text: Uint8Array])[] {
+    const found: (readonly [string, Uint8Array])[] = [];
+    let left = bytes;
+    for (const sha of [...this.#pinned.keys()].sort()) {
+      if (sha <= after || left <= 0) continue;
+      const text = (this.#pinned.get(sha) as Text).bytes;
+      left -= text.length;
+      found.push([sha, text]);
+    }
+    return found;
+  }
+
+  /** Records that a script was run. `bytes` is its source, if the command supplied it. */
+  used(sha: string, bytes: Uint8Array | undefined): void {
+    if (this.#pinned.has(sha)) return;
+    const cached = this.#evictable.get(sha);
+    // A script in the newer half is far from eviction. Skipping it avoids rewriting a hot script's row on every run.
+    if (cached !== undefined && cached.number > this.#number - EVICTABLE_SCRIPTS_MAX / 2) return;
+    const text = cached?.bytes ?? bytes?.slice();
+    if (text === undefined) return;
+    this.#remove(sha);
+    this.#number += 1;
+    this.#add(sha, { bytes: text, pinned: false, number: this.#number });
+    this.#evict();
+  }
+
+  clear(): void {
+    for (const sha of [...this.#pinned.keys(), ...this.#evictable.keys()]) this.#remove(sha);
+  }
+
+  #add(sha: string, text: Text): void {
+    (text.pinned ? this.#pinned : this.#evictable).set(sha, text);
+    this.#bytes += text.bytes.length;
+    this.#changed.add(sha);
+  }
+
+  #remove(sha: string): void {
+    const text = this.#pinned.get(sha) ?? this.#evictable.get(sha);
+    if (text === undefined) return;
+    this.#pinned.delete(sha);
+    this.#evictable.delete(sha);
+    this.#bytes -= text.bytes.length;
+    this.#changed.add(sha);
+    // The counter must equal the one that a replica computes when it loads the rows after a restart.
+    if (text.number === this.#number) this.#number = this.#newest();
+  }
+
+  #newest(): number {
+    let number = 0;
+    for (const text of this.#evictable.values()) number = text.number;
+    return number;
+  }
+
+  #evict(): void {
+    for (const sha of this.#evictable.keys()) {
+      if (this.#evictable.size <= EVICTABLE_SCRIPTS_MAX && this.#bytes <= SCRIPT_TEXTS_BYTES_MAX) return;
+      this.#remove(sha);
+    }
+  }
+
+  load(names: readonly string[], row: (name: string) => Uint8Array | undefined): void {
+    const evictable: [string, Text][] = [];
+    for (const name of names) {
+      const bytes = row(name);
+      if (bytes === undefined) continue;
+      const sha = name.slice(PREFIX.length);
+      const text = decode(bytes);
+      if (text.pinned) this.#pinned.set(sha, text);
+      else evictable.push([sha, text]);
+      this.#bytes += text.bytes.length;
+    }
+    evictable.sort(([, left], [, right]) => left.number - right.number);
+    for (const [sha, text] of evictable) this.#evictable.set(sha, text);
+    this.#number = this.#newest();
+  }
+
+  /** Writes or removes the rows of the scripts that changed since the last call. */
+  writeChanges(put: (name: string, bytes: Uint8Array) => void, remove: (name: string) => void): void {
+    for (const sha of this.#changed) {
+      const text = this.#pinned.get(sha) ?? this.#evictable.get(sha);
+      if (text === undefined) remove(PREFIX + sha);
+      else put(PREFIX + sha, encode(text));
+    }
+    this.#changed.clear();
+  }
+}
+
+function encode({ bytes, pinned, number }: Text): Uint8Array {
+  const out = new ByteWriter(16 + bytes.length);
+  out.u8(FORMAT);
+  out.u8(pinned ? 1 : 0);
+  out.u64(number);
+  out.bytes(bytes);
+  return out.copy();
+}
+
+function decode(row: Uint8Array): Text {
+  const input = new ByteReader(row);
+  const format = input.u8();
+  if (format !== FORMAT) throw new RangeError(`script row of format ${format}`);
+  const pinned = input.u8() === 1;
+  const number = input.u64();
+  return { bytes: row.slice(input.at), pinned, number };
+}

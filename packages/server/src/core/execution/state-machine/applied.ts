@@ -1,0 +1,139 @@
+import {
+  assert,
+  ByteReader,
+  ByteWriter,
+  type Index,
+  index,
+  type ReplicaId,
+  replicaId,
+  type Term,
+  term,
+} from "../../base/index.ts";
+import { BOOTSTRAP, type ConfState } from "../../raft/index.ts";
+
+/** The system row with the applied position. It is written in the same atomic batch as the data that it describes. */
+const ROW = "applied";
+const FORMAT = 1;
+/**
+ * Like format 1, followed by the number of commands of the next entry that have been applied. That number is not zero.
+ */
+const FORMAT_WITHIN = 2;
+
+/**
+ * A place is the position of a command in the log: entry index × PLACES + position in the entry. Session ids are
+ * places, and so are row versions from level 2 on. That makes them unique in the group without a counter.
+ */
+export const PLACES = 8192;
+
+export interface AppliedPosition {
+  readonly index: Index;
+  readonly term: Term;
+}
+
+function encodeIds(out: ByteWriter, ids: readonly ReplicaId[]): void {
+  out.u16(ids.length);
+  for (const id of ids) out.u64(id);
+}
+
+function decodeIds(input: ByteReader): ReplicaId[] {
+  const ids: ReplicaId[] = [];
+  for (let left = input.u16(); left > 0; left -= 1) ids.push(replicaId(input.u64()));
+  return ids;
+}
+
+export function encodeConfState(out: ByteWriter, state: ConfState): void {
+  encodeIds(out, state.voters);
+  encodeIds(out, state.learners);
+  encodeIds(out, state.votersOutgoing);
+  encodeIds(out, state.learnersNext);
+  out.u8(state.autoLeave ? 1 : 0);
+}
+
+export function decodeConfState(input: ByteReader): ConfState {
+  return {
+    voters: decodeIds(input),
+    learners: decodeIds(input),
+    votersOutgoing: decodeIds(input),
+    learnersNext: decodeIds(input),
+    autoLeave: input.u8() === 1,
+  };
+}
+
+/**
+ * The applied position of a state machine: index, term, progress within the next entry, log time and Raft
+ * configuration. The configuration is stored here because entries that are replayed after a restart must change it
+ * exactly once (etcd issue 11284).
+ */
+export class AppliedState {
+  index: Index;
+  term: Term;
+  /** How many commands of the next entry have been applied. */
+  done = 0;
+  /** The highest time in any applied entry. It never goes back and is the same on every replica. */
+  logTimeMs: number;
+  confState: ConfState;
+
+  constructor(row: Uint8Array) {
+    const input = new ByteReader(row);
+    const format = input.u8();
+    if (format !== FORMAT && format !== FORMAT_WITHIN) throw new RangeError(`applied row of format ${format}`);
+    this.index = index(input.u64());
+    this.term = term(input.u64());
+    this.logTimeMs = input.u64();
+    this.confState = decodeConfState(input);
+    if (format === FORMAT_WITHIN) this.done = input.u16();
+  }
+
+  static read(system: (name: string) => Uint8Array | undefined): AppliedState {
+    const row = system(ROW);
+    if (row === undefined) throw new RangeError("the space has no applied row");
+    return new AppliedState(row);
+  }
+
+  /** The place of the first command that has not been applied. */
+  get place(): number {
+    return (this.index + 1) * PLACES + this.done;
+  }
+
+  /** Records that one more command of the next entry has been applied. */
+  commandDone(logTimeMs: number): void {
+    this.done += 1;
+    this.logTimeMs = logTimeMs;
+  }
+
+  /** Records that one more entry has been applied completely. */
+  advance(to: Index, inTerm: Term): void {
+    assert(to === this.index + 1, "entries are applied in order, once each");
+    assert(inTerm >= this.term, "terms of applied entries do not go back");
+    this.index = to;
+    this.term = inTerm;
+    this.done = 0;
+  }
+
+  write(put: (name: string, bytes: Uint8Array) => void): void {
+    put(ROW, encodeApplied(this.index, this.term, this.logTimeMs, this.confState, this.done));
+  }
+}
+
+export function encodeApplied(at: Index, inTerm: Term, logTimeMs: number, confState: ConfState, done = 0): Uint8Array {
+  const out = new ByteWriter(64);
+  out.u8(done === 0 ? FORMAT : FORMAT_WITHIN);
+  out.u64(at);
+  out.u64(inTerm);
+  out.u64(logTimeMs);
+  encodeConfState(out, confState);
+  if (done > 0) out.u16(done);
+  return out.copy();
+}
+
+/** The system rows of a replica that bootstraps its group: the bootstrap position, and the first voters. */
+export function initialSystemRows(voters: readonly ReplicaId[]): Map<string, Uint8Array> {
+  const confState: ConfState = { voters, learners: [], votersOutgoing: [], learnersNext: [], autoLeave: false };
+  return new Map([[ROW, encodeApplied(BOOTSTRAP.index, BOOTSTRAP.term, 0, confState)]]);
+}
+
+/** The system rows of a replica that joins an existing group. It has no state and starts from a snapshot. */
+export function waitingSystemRows(): Map<string, Uint8Array> {
+  const confState: ConfState = { voters: [], learners: [], votersOutgoing: [], learnersNext: [], autoLeave: false };
+  return new Map([[ROW, encodeApplied(index(0), term(0), 0, confState)]]);
+}

@@ -1,0 +1,64 @@
+import { assert, type Index, LEVEL_1 } from "../../base/index.ts";
+import { type CommandSpec, NOT_RESIDENT, type Reply, VALUES_TOO_LARGE } from "../commands/index.ts";
+import { PLACES } from "./applied.ts";
+import type { CommandView } from "./entry.ts";
+import { Level1Check } from "./level-1/check.ts";
+import { NO_LIMITS } from "./row-context.ts";
+import type { CommandState } from "./shard-reader.ts";
+import { TransactionSlicer } from "./sliced-transaction.ts";
+
+export type RunnableSpec = CommandSpec & Required<Pick<CommandSpec, "run">>;
+
+/** Runs the clients' commands of an entry on the rows, one at a time. */
+export class CommandRunner {
+  readonly level1: Level1Check;
+  readonly transactions: TransactionSlicer;
+  /** This replica has proposed the entry, so it alone publishes and logs what scripts ask for. */
+  isProposer = false;
+  /** The work that commands have been charged for. The apply loop resets it whenever it reads the clock. */
+  workBytes = 0;
+  readonly #state: CommandState;
+
+  /** A transaction checks for the end of its time slice after every `lookBytes` of work. */
+  constructor(state: CommandState, lookBytes: number) {
+    this.#state = state;
+    this.level1 = new Level1Check(state.context);
+    this.transactions = new TransactionSlicer(state.context, state.scripts, lookBytes);
+  }
+
+  run(spec: RunnableSpec, command: CommandView, index: Index, position: number): Reply | typeof NOT_RESIDENT {
+    const { context, databases, limits, scripts } = this.#state;
+    if (context.level === LEVEL_1) return this.#runAtLevel1(spec, command, index, position);
+    const slot = databases.storedSlotOf(command.slot);
+    context.version = index * PLACES + position;
+    context.seed = (index * PLACES + position) | 0;
+    context.begin(limits);
+    context.values.isReplyOwn = spec.isReplyOwn === true;
+    scripts.begin(false);
+    const { args } = command;
+    const reply =
+      spec.commandsIn === undefined ? spec.run(context, slot, args) : this.transactions.run(spec.run, slot, args);
+    if (this.transactions.isWithin) return reply;
+    this.workBytes += limits.workBytesMax - context.workLeft;
+    if (reply === NOT_RESIDENT) return context.outcomeOfAbort();
+    if (scripts.ran) this.#commitScripts(spec, reply);
+    return reply;
+  }
+
+  #runAtLevel1(spec: RunnableSpec, { slot, args }: CommandView, index: Index, position: number): Reply {
+    const { context } = this.#state;
+    if (this.level1.refuses(position)) return VALUES_TOO_LARGE;
+    context.version = index;
+    context.begin(NO_LIMITS);
+    const reply = spec.run(context, slot, args);
+    assert(reply !== NOT_RESIDENT, "at level 1 all rows of an entry are in memory while it is applied");
+    return reply;
+  }
+
+  #commitScripts(spec: CommandSpec, reply: Reply): void {
+    const effects = this.#state.scripts.commit();
+    // An EXEC that was aborted does not reply with an array.
+    if (!this.isProposer || (spec.commandsIn !== undefined && reply.type !== "array")) return;
+    for (const effect of effects) this.#state.onScriptEffect?.(effect);
+  }
+}

@@ -1,0 +1,185 @@
+import {
+  assert,
+  ByteReader,
+  ByteWriter,
+  databaseOf,
+  hashSlotOf,
+  inDatabase,
+  SLOT_COUNT,
+  type Slot,
+  slot as toSlot,
+} from "../../base/index.ts";
+
+/**
+ * The slots whose counts share a system row. A flush after random writes then writes rows of 512 bytes, not one of 64
+ * KiB or thousands of 4 bytes.
+ */
+const SLOTS_PER_ROW = 128;
+const ROWS_PER_DATABASE = SLOT_COUNT / SLOTS_PER_ROW;
+const PREFIX = "count:";
+/**
+ * The row with the number of keys that have a TTL in database 0. The rows of other databases append the database's
+ * number.
+ */
+const EXPIRING = "expiring";
+/** The row with the number of hashes in which a field has a TTL, named in the same way. */
+const WITH_ENDS = "with-ends";
+
+/** The counters of one database, by the store's number for it. */
+class DatabaseCounts {
+  readonly slots: Uint32Array = new Uint32Array(SLOT_COUNT);
+  keys = 0;
+  /** The keys that have a TTL, including those that have expired and are not deleted yet. */
+  expiring = 0;
+  expiringDirty = false;
+  /** The hashes in which a field has a TTL. */
+  hashesWithTtls = 0;
+  hashesWithTtlsDirty = false;
+}
+
+/**
+ * The number of keys in each slot of each database. It is replicated state, so DBSIZE and CLUSTER COUNTKEYSINSLOT never
+ * scan.
+ */
+export class KeyCounts {
+  /** A database gets its counters with its first key. */
+  readonly #databases: (DatabaseCounts | undefined)[] = [new DatabaseCounts()];
+  /** The numbers of the rows that have changed since the last flush. */
+  readonly #dirty: Set<number> = new Set();
+
+  get total(): number {
+    return this.#databases.reduce((sum, database) => sum + (database?.keys ?? 0), 0);
+  }
+
+  get expiring(): number {
+    return this.#databases.reduce((sum, database) => sum + (database?.expiring ?? 0), 0);
+  }
+
+  get hashesWithTtls(): number {
+    return this.#databases.reduce((sum, database) => sum + (database?.hashesWithTtls ?? 0), 0);
+  }
+
+  keysIn(database: number): number {
+    return this.#databases[database]?.keys ?? 0;
+  }
+
+  expiringIn(database: number): number {
+    return this.#databases[database]?.expiring ?? 0;
+  }
+
+  of(slot: Slot): number {
+    return this.#databases[databaseOf(slot)]?.slots[hashSlotOf(slot)] ?? 0;
+  }
+
+  #at(database: number): DatabaseCounts {
+    let counts = this.#databases[database];
+    if (counts === undefined) {
+      counts = new DatabaseCounts();
+      this.#databases[database] = counts;
+    }
+    return counts;
+  }
+
+  change(slot: Slot, by: 1 | -1): void {
+    const database = databaseOf(slot);
+    const at = hashSlotOf(slot);
+    const counts = this.#at(database);
+    const count = (counts.slots[at] as number) + by;
+    assert(count >= 0, "a slot's key count is not negative");
+    counts.slots[at] = count;
+    counts.keys += by;
+    this.#dirty.add(database * ROWS_PER_DATABASE + Math.floor(at / SLOTS_PER_ROW));
+  }
+
+  /** The slot of the key with this rank in slot order. The rank must be below `keysIn`. */
+  slotOf(database: number, number: number): Slot {
+    const { slots } = this.#at(database);
+    let left = number;
+    for (let at = 0; ; at += 1) {
+      assert(at < SLOT_COUNT, "a key's number is below the number of keys");
+      left -= slots[at] as number;
+      if (left < 0) return inDatabase(database, toSlot(at));
+    }
+  }
+
+  /** Resets the counters of one database, or of all if none is given. */
+  clear(database?: number): void {
+    for (const [number, counts] of this.#databases.entries()) {
+      if (counts === undefined || (database !== undefined && number !== database)) continue;
+      for (let at = 0; at < SLOT_COUNT; at += 1) {
+        if (counts.slots[at] !== 0) this.#dirty.add(number * ROWS_PER_DATABASE + Math.floor(at / SLOTS_PER_ROW));
+      }
+      counts.slots.fill(0);
+      counts.keys = 0;
+      counts.expiring = 0;
+      counts.expiringDirty = true;
+      // A shard at level 1 must not get this row.
+      if (counts.hashesWithTtls > 0) counts.hashesWithTtlsDirty = true;
+      counts.hashesWithTtls = 0;
+    }
+  }
+
+  changeExpiring(slot: Slot, by: 1 | -1): void {
+    const counts = this.#at(databaseOf(slot));
+    counts.expiring += by;
+    assert(counts.expiring >= 0, "a shard's count of keys that end is not negative");
+    counts.expiringDirty = true;
+  }
+
+  changeHashesWithTtls(slot: Slot, by: 1 | -1): void {
+    const counts = this.#at(databaseOf(slot));
+    counts.hashesWithTtls += by;
+    assert(counts.hashesWithTtls >= 0, "a shard's count of values with members that end is not negative");
+    counts.hashesWithTtlsDirty = true;
+  }
+
+  /** `names` are the names of all system rows. */
+  load(names: readonly string[], row: (name: string) => Uint8Array | undefined): void {
+    for (const name of names) {
+      const bytes = row(name) as Uint8Array;
+      if (name.startsWith(PREFIX)) this.#loadSlots(Number(name.slice(PREFIX.length)), bytes);
+      else if (name.startsWith(EXPIRING)) {
+        this.#at(Number(name.slice(EXPIRING.length))).expiring = new ByteReader(bytes).u64();
+      } else if (name.startsWith(WITH_ENDS)) {
+        this.#at(Number(name.slice(WITH_ENDS.length))).hashesWithTtls = new ByteReader(bytes).u64();
+      }
+    }
+  }
+
+  #loadSlots(number: number, bytes: Uint8Array): void {
+    const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
+    const counts = this.#at(Math.floor(number / ROWS_PER_DATABASE));
+    const first = (number % ROWS_PER_DATABASE) * SLOTS_PER_ROW;
+    for (let i = 0; i < SLOTS_PER_ROW; i += 1) {
+      const count = view.getUint32(i * 4, true);
+      counts.slots[first + i] = count;
+      counts.keys += count;
+    }
+  }
+
+  writeChanges(put: (name: string, bytes: Uint8Array) => void): void {
+    for (const number of this.#dirty) {
+      const { slots } = this.#at(Math.floor(number / ROWS_PER_DATABASE));
+      const first = (number % ROWS_PER_DATABASE) * SLOTS_PER_ROW;
+      const bytes = new Uint8Array(SLOTS_PER_ROW * 4);
+      const view = new DataView(bytes.buffer);
+      for (let i = 0; i < SLOTS_PER_ROW; i += 1) view.setUint32(i * 4, slots[first + i] as number, true);
+      put(PREFIX + number, bytes);
+    }
+    this.#dirty.clear();
+    for (const [number, counts] of this.#databases.entries()) {
+      if (counts === undefined) continue;
+      const name = number === 0 ? "" : String(number);
+      if (counts.expiringDirty) put(EXPIRING + name, encodeCount(counts.expiring));
+      if (counts.hashesWithTtlsDirty) put(WITH_ENDS + name, encodeCount(counts.hashesWithTtls));
+      counts.expiringDirty = false;
+      counts.hashesWithTtlsDirty = false;
+    }
+  }
+}
+
+function encodeCount(count: number): Uint8Array {
+  const bytes = new ByteWriter(8);
+  bytes.u64(count);
+  return bytes.copy();
+}

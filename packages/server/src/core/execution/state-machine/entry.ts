@@ -1,0 +1,279 @@
+import {
+  ByteReader,
+  ByteWriter,
+  DATABASES,
+  databaseOf,
+  inDatabase,
+  LEVEL_3,
+  type Level,
+  SherdError,
+  ShortInput,
+  type Slot,
+  smallCopy,
+  slot as toSlot,
+  u16At,
+  u32At,
+} from "../../base/index.ts";
+
+/**
+ * An entry is one batch of commands for one shard (docs/formats/entry.md). The same bytes are replicated, logged and
+ * applied. Golden files guard the format.
+ *
+ *   u8 version · u64 log time (ms) · u16 count · count × command
+ *   command: u16 opcode · u16 slot · u64 session · [if session: u64 sequence · u64 acknowledged below] · args · [u8 database]
+ *   args: u16 count · count × (u32 length · bytes)
+ */
+const VERSION = 1;
+const HEADER_BYTES = 11;
+const TIME_AT = 1;
+const COUNT_AT = 9;
+/** The size of a command without a session and without arguments. */
+const COMMAND_BYTES_MIN = 14;
+
+export const NO_SESSION = 0;
+
+/** A hash slot has 14 bits. One more bit says that the command's keys may be in other slots of the shard. */
+const SLOT_BITS = 0x7fff;
+const HAS_DATABASE = 0x8000;
+
+/** The value of a command's slot field. A database other than 0 is stored in a separate byte after the arguments. */
+export const slotField = (slot: Slot): number => (slot <= SLOT_BITS ? slot : (slot & SLOT_BITS) | HAS_DATABASE);
+
+export function encodeDatabase(out: ByteWriter, slot: Slot): void {
+  if (slot > SLOT_BITS) out.u8(databaseOf(slot));
+}
+
+/** `field` is the command's slot field. Throws a RangeError for an invalid database number. */
+export function decodeDatabase(input: ByteReader, field: number): Slot {
+  if (field <= SLOT_BITS) return toSlot(field);
+  const database = input.u8();
+  if (database === 0 || database >= DATABASES) throw new RangeError(`database ${database}`);
+  return inDatabase(database, toSlot(field & SLOT_BITS));
+}
+
+/** Identifies a command for deduplication. `session` is NO_SESSION for a command that is never retried. */
+export interface CommandOrigin {
+  readonly session: number;
+  readonly sequence: number;
+  /** The sender has received the replies of all lower sequence numbers, so the session may drop them. */
+  readonly ackedBelow: number;
+  /**
+   * The session was named by a client. Clients can name any id, so such a command must never run in the session that a node
+   * uses for forwarding. Only level 3 can encode this mark: see `originAt`.
+   */
+  readonly isFromClient?: boolean;
+}
+
+/** The origin as it can be sent to a node or logged in a group that understands `level`. */
+export function originAt(level: Level, origin: CommandOrigin | undefined): CommandOrigin | undefined {
+  return level < LEVEL_3 && origin?.isFromClient === true ? { ...origin, isFromClient: false } : origin;
+}
+
+/** The highest bit of the field "acknowledged below". */
+const FROM_CLIENT = 0x8000_0000;
+
+/** Writes the fields that follow a session id other than NO_SESSION. */
+export function encodeSequence(out: ByteWriter, { sequence, ackedBelow, isFromClient }: CommandOrigin): void {
+  out.u64(sequence);
+  out.u64(ackedBelow);
+  if (isFromClient === true) out.patchU32(out.length - 4, Math.floor(ackedBelow / 2 ** 32) + FROM_CLIENT);
+}
+
+/** Reads what `encodeSequence` wrote into `origin`. Throws ShortInput for a number that no node writes. */
+export function decodeSequence(input: ByteReader, origin: Omit<CommandView, "opcode" | "slot" | "args">): void {
+  origin.sequence = input.u64();
+  const low = input.u32();
+  const high = input.u32();
+  origin.isFromClient = high >= FROM_CLIENT;
+  origin.ackedBelow = (high % FROM_CLIENT) * 2 ** 32 + low;
+  if (!Number.isSafeInteger(origin.ackedBelow)) throw new ShortInput("The acknowledged sequence number is too large.");
+}
+
+export function encodeCommandArgs(out: ByteWriter, args: readonly Uint8Array[]): void {
+  out.u16(args.length);
+  for (let i = 0; i < args.length; i += 1) out.block(args[i] as Uint8Array);
+}
+
+export function decodeCommandArgs(input: ByteReader): Uint8Array[] {
+  const count = input.u16();
+  const args = new Array<Uint8Array>(count);
+  for (let i = 0; i < count; i += 1) args[i] = input.block();
+  return args;
+}
+
+const ENCODER_BYTES_FIRST = 4 * 1024;
+const ENCODER_BYTES_KEPT = 512 * 1024;
+
+/** Encodes commands as they arrive, until `finish` returns the entry. One encoder is reused for all entries. */
+export class EntryEncoder {
+  #out: ByteWriter = new ByteWriter(ENCODER_BYTES_FIRST);
+  #count = 0;
+
+  constructor() {
+    this.#begin();
+  }
+
+  get count(): number {
+    return this.#count;
+  }
+
+  get bytes(): number {
+    return this.#out.length;
+  }
+
+  add(opcode: number, slot: Slot, origin: CommandOrigin | undefined, args: readonly Uint8Array[]): void {
+    const out = this.#out;
+    out.u16(opcode);
+    out.u16(slotField(slot));
+    if (origin === undefined) {
+      out.u64(NO_SESSION);
+    } else {
+      out.u64(origin.session);
+      if (origin.session !== NO_SESSION) encodeSequence(out, origin);
+    }
+    encodeCommandArgs(out, args);
+    encodeDatabase(out, slot);
+    this.#count += 1;
+  }
+
+  /** Returns the entry's bytes, which then belong to the caller, and empties the encoder. */
+  finish(logTimeMs: number): Uint8Array {
+    const out = this.#out;
+    // A large entry takes the grown buffer with it, which saves a copy and keeps the encoder small.
+    const isLarge = out.length > ENCODER_BYTES_KEPT;
+    out.patchU32(TIME_AT, logTimeMs % 2 ** 32);
+    out.patchU32(TIME_AT + 4, Math.floor(logTimeMs / 2 ** 32));
+    out.patchU16(COUNT_AT, this.#count);
+    const entry = isLarge ? out.view() : smallCopy(out.view());
+    if (isLarge) this.#out = new ByteWriter(ENCODER_BYTES_FIRST);
+    this.#begin();
+    return entry;
+  }
+
+  #begin(): void {
+    this.#out.reset();
+    this.#out.u8(VERSION);
+    this.#out.u64(0);
+    this.#out.u16(0);
+    this.#count = 0;
+  }
+}
+
+/** One decoded command. Its arguments are views of the entry's bytes. */
+export interface CommandView {
+  opcode: number;
+  slot: Slot;
+  session: number;
+  sequence: number;
+  ackedBelow: number;
+  isFromClient: boolean;
+  args: Uint8Array[];
+}
+
+export interface FirstArguments {
+  first(opcode: number, slot: Slot, bytes: Uint8Array, from: number, to: number): void;
+}
+
+/**
+ * Iterates over the commands of an entry: call `open`, then `next` until it returns false. One decoder is reused for
+ * all entries.
+ */
+export class EntryDecoder {
+  #input: ByteReader = new ByteReader(new Uint8Array(0));
+  #left = 0;
+  #where = "";
+  logTimeMs = 0;
+  readonly command: CommandView = {
+    opcode: 0,
+    slot: toSlot(0),
+    session: NO_SESSION,
+    sequence: 0,
+    ackedBelow: 0,
+    isFromClient: false,
+    args: [],
+  };
+
+  /** `where` names the group and the index in the error for an entry that cannot be decoded. */
+  open(data: Uint8Array, where: string): void {
+    this.#where = where;
+    this.#input = new ByteReader(data);
+    if (data.length < HEADER_BYTES) throw this.#unreadable("shorter than its header");
+    const version = this.#input.u8();
+    if (version !== VERSION) throw this.#unreadable(`version ${version}`);
+    this.logTimeMs = this.#input.u64();
+    this.#left = this.#input.u16();
+  }
+
+  /** Continues from the position of another decoder, which is not moved. */
+  follow(other: EntryDecoder): void {
+    this.#where = other.#where;
+    this.#input = new ByteReader(other.#input.bytes, other.#input.at);
+    this.#left = other.#left;
+    this.logTimeMs = other.logTimeMs;
+  }
+
+  next(): boolean {
+    if (this.#left === 0) {
+      if (this.#input.remaining > 0) throw this.#unreadable("bytes behind the last command");
+      return false;
+    }
+    this.#left -= 1;
+    try {
+      this.#command();
+    } catch (error) {
+      if (error instanceof ShortInput || error instanceof RangeError) throw this.#unreadable(error.message);
+      throw error;
+    }
+    return true;
+  }
+
+  /**
+   * Reports the first argument of each of the next commands, up to `commandsMax`, without advancing the decoder.
+   * Returns how many commands it has seen. It stops silently at malformed bytes, because `next` reports them.
+   */
+  skim(commandsMax: number, to: FirstArguments): number {
+    const { bytes } = this.#input;
+    const count = Math.min(commandsMax, this.#left);
+    let { at } = this.#input;
+    for (let done = 0; done < count; done += 1) {
+      if (at + COMMAND_BYTES_MIN > bytes.length) return done;
+      const opcode = u16At(bytes, at);
+      const field = u16At(bytes, at + 2);
+      at += (u32At(bytes, at + 4) | u32At(bytes, at + 8)) === NO_SESSION ? 12 : 28;
+      const args = u16At(bytes, at);
+      const first = at + 6;
+      at += 2;
+      for (let left = args; left > 0 && at <= bytes.length; left -= 1) at += 4 + u32At(bytes, at);
+      const database = field > SLOT_BITS ? (bytes[at] ?? 0) : 0;
+      if (field > SLOT_BITS) at += 1;
+      if (at > bytes.length || database >= DATABASES) return done;
+      const slot = inDatabase(database, toSlot(field & SLOT_BITS));
+      if (args > 0) to.first(opcode, slot, bytes, first, first + u32At(bytes, first - 4));
+    }
+    return count;
+  }
+
+  /** The number of commands after the current one. */
+  get left(): number {
+    return this.#left;
+  }
+
+  #command(): void {
+    const input = this.#input;
+    const command = this.command;
+    command.opcode = input.u16();
+    const field = input.u16();
+    command.session = input.u64();
+    if (command.session === NO_SESSION) {
+      command.sequence = 0;
+      command.ackedBelow = 0;
+      command.isFromClient = false;
+    } else decodeSequence(input, command);
+    command.args = decodeCommandArgs(input);
+    command.slot = decodeDatabase(input, field);
+  }
+
+  #unreadable(why: string): SherdError {
+    return new SherdError("SHERD_ENTRY_UNREADABLE", `${this.#where}: ${why}.`);
+  }
+}

@@ -1,0 +1,109 @@
+import { type Slot, slot as toSlot } from "../../base/index.ts";
+import type { Env } from "../../env/index.ts";
+import type { Keyspace, Store } from "../../storage/store/index.ts";
+import type { AdmissionControl } from "../admission/index.ts";
+import type { CommandSpec, NOT_RESIDENT, Reply } from "../commands/index.ts";
+import type { AppliedState } from "./applied.ts";
+import type { KeyCounts } from "./counts.ts";
+import type { CommandView } from "./entry.ts";
+import type { ShardOperation } from "./opcodes.ts";
+import type { CommandLimits, RowContext } from "./row-context.ts";
+
+/**
+ * A replicated feature of a shard. It brings its own log operations, stored state, check before commands and leader jobs, and
+ * `ShardStateMachine` calls them. A feature loads its state from the system rows in its constructor.
+ *
+ * Everything except the leader jobs must be deterministic: it may depend only on the shard's state and on the entry.
+ */
+export interface ShardFeature<Operation extends ShardOperation = never> {
+  readonly operations: Readonly<Record<Operation, OperationHandler>>;
+  readonly guard?: CommandGuard;
+  /** Called before the commands of an entry, and again whenever the entry continues after a pause. */
+  beginEntry?(logTimeMs: number): void;
+  /** Called after the last command of an entry. */
+  endEntry?(): void;
+  /** Writes the system rows that have changed since the last call. They are flushed atomically with the data. */
+  save?(rows: SystemRowWriter): void;
+  leaderJobs?(node: JobServices, replica: JobReplica): readonly LeaderJob[];
+}
+
+/**
+ * Applies one log operation. `place` is its position in the log (see `PLACES`). If the handler needs rows that are not in memory, it
+ * must return NOT_RESIDENT before it changes anything, and it is called again when they have been fetched.
+ */
+export type OperationHandler = (command: CommandView, place: number) => Reply | typeof NOT_RESIDENT;
+
+/** A check that runs before every command and operation of an entry. It is on the hot path and must not allocate. */
+export interface CommandGuard {
+  /** Returns a reply to give instead of running the command. It is called again if the command has to wait for rows. */
+  before(command: CommandView): Reply | undefined;
+  /** Called once with the final reply of a command that `before` has let through. */
+  after(command: CommandView, reply: Reply): void;
+}
+
+export interface SystemRowWriter {
+  readonly put: (name: string, bytes: Uint8Array) => void;
+  readonly remove: (name: string) => void;
+}
+
+/** The state of a shard that all features share. */
+export interface ShardState {
+  readonly space: Keyspace;
+  readonly applied: AppliedState;
+  readonly counts: KeyCounts;
+  readonly context: RowContext;
+  readonly limits: CommandLimits;
+}
+
+/** Background work of a shard's leader. A job changes the state only by proposing log operations. */
+export interface LeaderJob {
+  /** Called on every tick, also on followers. The job must check `JobReplica.accepts` itself. */
+  tick(nowMs: number): void;
+  /** The replica has stopped leading. Requests in flight may never complete, and the next leader continues the work. */
+  leadershipLost(): void;
+  /** The store has durably flushed the state as of this log time. */
+  flushed?(logTimeMs: number): void;
+}
+
+/** What leader jobs use of their node. */
+export interface JobServices {
+  readonly env: Pick<Env, "wallMs" | "monotonicMs">;
+  readonly store: Store;
+  readonly admission: AdmissionControl;
+  /** Expired keys are deleted in the background, even if no command accesses them. */
+  readonly activeExpiry: boolean;
+}
+
+/** What leader jobs use of their replica. */
+export interface JobReplica {
+  /** The replica leads and has capacity for another request. */
+  readonly accepts: boolean;
+  submitWrite(request: InternalRequest, args: readonly Uint8Array[]): void;
+}
+
+/** An operation that a leader proposes itself. It is never forwarded or retried. */
+export class InternalRequest {
+  readonly spec: CommandSpec;
+  readonly args: readonly Uint8Array[];
+  readonly slot: Slot;
+  readonly redirect = false;
+  readonly stale = false;
+  /** Called without a reply if the request was not proposed. */
+  readonly complete: (reply?: Reply) => void;
+
+  constructor(
+    spec: CommandSpec,
+    args: readonly Uint8Array[],
+    complete: (reply?: Reply) => void,
+    slot: Slot = toSlot(0),
+  ) {
+    this.spec = spec;
+    this.args = args;
+    this.complete = complete;
+    this.slot = slot;
+  }
+
+  giveBack(): void {
+    this.complete();
+  }
+}

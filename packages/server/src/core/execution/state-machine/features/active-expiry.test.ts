@@ -1,0 +1,262 @@
+import { beforeEach, describe, expect, test } from "vitest";
+import { groupId, latin1, type Slot, slot } from "../../../base/index.ts";
+import type { Expiry, ExpiryKind, FetchUrgency, Keyspace, Pins, RowNeed } from "../../../storage/store/index.ts";
+import { AdmissionControl, SMALL_REQUESTS_MIN } from "../../admission/index.ts";
+import type { InternalRequest, JobServices } from "../feature.ts";
+import { encodeFieldsMax } from "../internal-commands.ts";
+import {
+  ActiveExpiry,
+  EXPIRY_BATCH_FIELDS,
+  EXPIRY_BATCH_KEYS,
+  EXPIRY_FULL_SWEEP_MS,
+  EXPIRY_LATE_MS,
+  EXPIRY_SWEEP_MS,
+} from "./active-expiry.ts";
+
+/** A leader whose store answers at once, and whose proposals are answered when the test says so. */
+class World {
+  leads = true;
+  hasCapacity = true;
+  get accepts(): boolean {
+    return this.leads && this.hasCapacity;
+  }
+  readonly group = groupId(1);
+  /** Rows arrive at once, or when the test says so. */
+  rowsArrive = true;
+  readonly fetches: (() => void)[] = [];
+  pinned = 0;
+  readonly space = {
+    fetch: (needs: readonly RowNeed[], done: (pins: Pins) => void, urgency: FetchUrgency): void => {
+      expect(urgency).toBe("background");
+      expect(needs.every(({ headOnly = false }) => headOnly === (this.what === "keys"))).toBe(true);
+      const arrive = (): void => {
+        this.pinned += 1;
+        done({ release: () => (this.pinned -= 1) });
+      };
+      if (this.rowsArrive) arrive();
+      else this.fetches.push(arrive);
+    },
+  } as Keyspace;
+  readonly counts = { expiring: 1, hashesWithTtls: 1 };
+  readonly missingForFields = (at: Slot, key: Uint8Array, membersMax: number): readonly RowNeed[] => {
+    this.looked.push(`${latin1(key)} ${membersMax}`);
+    return this.pages.splice(0, 1).map((page) => ({ slot: at, key: page, isPage: true }));
+  };
+  readonly looked: string[] = [];
+  /** That are not in memory, each known when the one before it is. */
+  readonly pages: string[] = [];
+  nowMs = 0;
+  clockMs = 1_000_000;
+  index: Expiry[] = [];
+  readonly asked: (number | Expiry)[] = [];
+  readonly proposed: InternalRequest[] = [];
+  readonly admission: AdmissionControl;
+  readonly expiry: ActiveExpiry;
+
+  readonly what: ExpiryKind;
+
+  constructor(admission?: AdmissionControl, what: ExpiryKind = "keys") {
+    this.what = what;
+    const env = { wallMs: () => this.clockMs, monotonicMs: () => this.nowMs, requestIteration: () => {} };
+    this.admission = admission ?? new AdmissionControl({ env, store: { memtableBytes: 0, flush: (done) => done() } });
+    const ended = (
+      _: Keyspace,
+      _what: ExpiryKind,
+      from: number | Expiry,
+      untilMs: number,
+      keysMax: number,
+      done: (endings: readonly Expiry[]) => void,
+    ): void => {
+      this.asked.push(from);
+      const at = typeof from === "number" ? 0 : this.index.indexOf(from) + 1;
+      const due = this.index.slice(at).filter(({ expiresAtMs }) => expiresAtMs <= untilMs);
+      done((typeof from === "number" ? due.filter(({ expiresAtMs }) => expiresAtMs >= from) : due).slice(0, keysMax));
+    };
+    const dependencies = {
+      env,
+      store: { ended },
+      activeExpiry: true,
+      admission: this.admission,
+    };
+    this.expiry = new ActiveExpiry(dependencies as unknown as JobServices, this, this, what);
+  }
+
+  submitWrite(request: InternalRequest): void {
+    this.proposed.push(request);
+  }
+
+  add(...endings: [string, number][]): void {
+    for (const [key, expiresAtMs] of endings) this.index.push({ key, slot: slot(1), expiresAtMs });
+    this.index.sort((left, right) => left.expiresAtMs - right.expiresAtMs);
+  }
+
+  tick(ms: number): string[] {
+    this.nowMs += ms;
+    this.expiry.tick(this.nowMs);
+    return this.proposed.map(({ args }) => latin1(args[0] as Uint8Array));
+  }
+
+  applied(): void {
+    const requests = this.proposed.splice(0);
+    const keys = new Set(requests.map(({ args }) => latin1(args[0] as Uint8Array)));
+    this.index = this.index.filter(({ key }) => !keys.has(key));
+    for (const request of requests) request.complete({ type: "simple", text: "OK" });
+  }
+}
+
+let world: World;
+beforeEach(() => {
+  world = new World();
+});
+
+test("a leader removes what has ended by its clock, and nothing else", () => {
+  world.add(["gone", 999_000], ["now", 1_000_000], ["later", 1_000_001]);
+  expect(world.tick(EXPIRY_SWEEP_MS)).toEqual(["gone", "now"]);
+  world.applied();
+  world.clockMs += 1;
+  expect(world.tick(EXPIRY_SWEEP_MS - 1)).toEqual([]);
+  expect(world.tick(1)).toEqual(["later"]);
+});
+
+test("where no key ends, the store is not asked", () => {
+  world.counts.expiring = 0;
+  world.tick(EXPIRY_SWEEP_MS);
+  expect(world.asked).toEqual([]);
+});
+
+test("a follower removes nothing", () => {
+  world.add(["gone", 1]);
+  world.leads = false;
+  expect(world.tick(EXPIRY_SWEEP_MS)).toEqual([]);
+  expect(world.asked).toEqual([]);
+});
+
+test("many that end at once are removed in batches, one at a time", () => {
+  world.add(...Array.from({ length: 2 * EXPIRY_BATCH_KEYS + 1 }, (_, n): [string, number] => [`k${n}`, 1]));
+  const sizes: number[] = [];
+  for (let batch = 0; batch < 3; batch += 1) {
+    sizes.push(world.tick(EXPIRY_SWEEP_MS).length);
+    expect(world.tick(1_000)).toHaveLength(sizes[batch] as number);
+    world.applied();
+  }
+  expect(sizes).toEqual([EXPIRY_BATCH_KEYS, EXPIRY_BATCH_KEYS, 1]);
+});
+
+test("a sweep begins at the log time that the one before saw flushed; now and then at the first moment", () => {
+  world.expiry.flushed(500);
+  world.tick(EXPIRY_SWEEP_MS);
+  world.expiry.flushed(600);
+  world.tick(EXPIRY_SWEEP_MS);
+  world.tick(EXPIRY_SWEEP_MS);
+  expect(world.asked).toEqual([0, 500, 600]);
+  world.tick(EXPIRY_FULL_SWEEP_MS);
+  expect(world.asked.at(-1)).toBe(0);
+});
+
+test("what could not be removed is looked for again", () => {
+  world.expiry.flushed(500);
+  world.add(["lost", 1], ["refused", 2]);
+  expect(world.tick(EXPIRY_SWEEP_MS)).toEqual(["lost", "refused"]);
+  world.proposed.splice(0, 1)[0]?.complete({ type: "error", kind: "INDETERMINATE", text: "" });
+  world.proposed.splice(0, 1)[0]?.giveBack?.();
+  expect(world.tick(EXPIRY_SWEEP_MS)).toEqual(["lost", "refused"]);
+});
+
+test("who leads again begins anew, and hears nothing of what was asked before", () => {
+  world.expiry.flushed(500);
+  world.add(["gone", 1]);
+  world.tick(EXPIRY_SWEEP_MS);
+  const before = world.proposed.splice(0);
+  world.expiry.leadershipLost();
+  expect(world.tick(EXPIRY_SWEEP_MS)).toEqual(["gone"]);
+  for (const request of before) request.giveBack?.();
+  expect(world.tick(EXPIRY_SWEEP_MS)).toEqual(["gone"]);
+  expect(world.asked).toEqual([0, 0]);
+});
+
+test("rows are in memory before their removal is proposed, and stay there until it is applied", () => {
+  world.rowsArrive = false;
+  world.add(["a", 1], ["b", 2]);
+  expect(world.tick(EXPIRY_SWEEP_MS)).toEqual([]);
+  world.fetches.pop()?.();
+  expect(world.tick(0)).toEqual(["a", "b"]);
+  expect(world.pinned).toBe(1);
+  world.applied();
+  expect(world.pinned).toBe(0);
+});
+
+test("rows that arrive after the leadership has ended are let go", () => {
+  world.rowsArrive = false;
+  world.add(["a", 1]);
+  world.tick(EXPIRY_SWEEP_MS);
+  world.expiry.leadershipLost();
+  world.fetches.pop()?.();
+  expect([world.tick(0), world.pinned]).toEqual([[], 0]);
+});
+
+test("what was proposed by a leader of before keeps its rows until it is answered", () => {
+  world.add(["a", 1]);
+  world.tick(EXPIRY_SWEEP_MS);
+  world.expiry.leadershipLost();
+  expect(world.pinned).toBe(1);
+  world.applied();
+  expect(world.pinned).toBe(0);
+});
+
+test("members of values are removed some at a time, with their pages in memory, until none is left", () => {
+  const members = new World(undefined, "members");
+  members.add(["a", 1], ["b", 2], ["c", 3]);
+  members.pages.push("leaf");
+  expect(members.tick(EXPIRY_SWEEP_MS)).toEqual(["a", "b", "c"]);
+  expect(members.pinned).toBe(2);
+  expect(new Set(members.looked)).toEqual(new Set(["a 333", "b 333", "c 333"]));
+  const [a, b, c] = members.proposed.splice(0) as [InternalRequest, InternalRequest, InternalRequest];
+  expect(a.args[1]).toEqual(encodeFieldsMax(333));
+  a.complete({ type: "integer", value: 0 });
+  b.complete({ type: "integer", value: 1 });
+  c.complete({ type: "integer", value: 0 });
+  expect(members.pinned).toBe(0);
+  expect(members.tick(0)).toEqual(["b"]);
+  expect(members.proposed[0]?.args[1]).toEqual(encodeFieldsMax(EXPIRY_BATCH_FIELDS));
+});
+
+describe("the gate admits a batch like any write that costs much", () => {
+  /** Of the same node. */
+  let other: World;
+  beforeEach(() => {
+    other = new World(world.admission);
+    world.add(["a", world.clockMs]);
+    other.add(["b", other.clockMs]);
+    expect([world.tick(EXPIRY_SWEEP_MS), other.tick(EXPIRY_SWEEP_MS)]).toEqual([["a"], []]);
+  });
+
+  const pass = (): string[] => {
+    world.admission.runIteration();
+    return other.tick(0);
+  };
+
+  test("one shard after the other, and while others ask for something with a rest in between", () => {
+    expect(pass()).toEqual([]);
+    world.admission.foregroundLoad.reads = SMALL_REQUESTS_MIN;
+    world.admission.foregroundLoad.tick(world.nowMs);
+    world.applied();
+    expect(pass()).toEqual([]);
+    world.nowMs += 26;
+    expect(pass()).toEqual(["b"]);
+    expect(other.pinned).toBe(1);
+  });
+
+  test("who does not lead any more lets go of what waits", () => {
+    other.expiry.leadershipLost();
+    expect(other.pinned).toBe(0);
+    world.applied();
+    other.leads = false;
+    expect(pass()).toEqual([]);
+  });
+
+  test("keys that ended long ago do not wait: more end than are removed otherwise", () => {
+    const late = new World(world.admission);
+    late.add(["c", late.clockMs - EXPIRY_LATE_MS - 1]);
+    expect(late.tick(EXPIRY_SWEEP_MS)).toEqual(["c"]);
+  });
+});

@@ -1,0 +1,238 @@
+import { latin1Bytes, mark, type Slot } from "../../../base/index.ts";
+import type { Expiry, ExpiryKind, Keyspace, Pins, RowNeed } from "../../../storage/store/index.ts";
+import type { ScheduledWork } from "../../admission/index.ts";
+import type { Reply } from "../../commands/index.ts";
+import type { KeyCounts } from "../counts.ts";
+import { InternalRequest, type JobReplica, type JobServices, type LeaderJob } from "../feature.ts";
+import { EXPIRE_FIELDS, EXPIRE_KEY, encodeFieldsMax } from "../internal-commands.ts";
+
+/** A shard's leader looks this often for expired keys that still take space. */
+export const EXPIRY_SWEEP_MS = 1_000;
+/** At this interval a sweep starts at the beginning of the expiry index, whatever earlier sweeps have covered. */
+export const EXPIRY_FULL_SWEEP_MS = 60_000;
+/** The keys in one batch. There is at most one batch per tick, so a shard deletes up to 10,000 keys a second. */
+export const EXPIRY_BATCH_KEYS = 512;
+/** The hash fields in one batch, for all its keys together. */
+export const EXPIRY_BATCH_FIELDS = 1_000;
+/**
+ * The cost that admission control charges for a batch. One batch is in flight per node, and with the pauses between
+ * batches its shards delete 20,000 keys a second together. At a higher rate the disk is so busy that a client's write
+ * sometimes waits more than 0.1 s.
+ */
+const BATCH_WORK_BYTES: number = 16 * 1024 * 1024;
+/**
+ * Keys that expired this long ago bypass admission control, because keys are then expiring faster than they are
+ * deleted.
+ */
+export const EXPIRY_LATE_MS: number = 15 * 60_000;
+
+/** What active expiry reads of the shard's state. */
+export interface ExpiryState {
+  readonly space: Keyspace;
+  readonly counts: Pick<KeyCounts, "expiring" | "hashesWithTtls">;
+  /** A hint for prefetching: the rows that are not in memory and that deleting the hash's fields expired by `clockMs` will need. */
+  missingForFields(slot: Slot, key: Uint8Array, fieldsMax: number, clockMs: number): readonly RowNeed[];
+}
+
+/**
+ * Deletes expired keys, or expired hash fields, that no command accesses. This only reclaims space: log time alone
+ * decides what commands see. The leader finds them in the store's expiry index, at most one batch per tick, and deletes
+ * them through the log. The operation checks again that they have expired.
+ *
+ * Clients' writes are applied after that entry. So its rows are fetched before it is proposed, and it passes admission
+ * control like any expensive write.
+ *
+ * A sweep starts where the previous one may have missed something. LevelDB keeps tombstones until it compacts them, and
+ * starting at the beginning of the index would step over all of them every time. Anything new in the index was written
+ * after the last flush that the previous sweep saw, so it expires after that flush's log time.
+ */
+export class ActiveExpiry implements LeaderJob, ScheduledWork {
+  readonly #node: JobServices;
+  readonly #replica: JobReplica;
+  readonly #state: ExpiryState;
+  readonly #what: ExpiryKind;
+  /** Where the running sweep continues. It is undefined between sweeps. */
+  #next: number | Expiry | undefined;
+  #beginMs = 0;
+  /** The log time of the durably flushed state, now and at the start of the running sweep. */
+  #flushedMs = 0;
+  #flushedAtBeginMs = 0;
+  #sweptMs = Number.NEGATIVE_INFINITY;
+  #fullSweepMs = Number.NEGATIVE_INFINITY;
+  /** A batch is being looked up, waits for admission, or is in flight. */
+  #busy = false;
+  /** The batch that waits for admission. */
+  #batch: Batch | undefined;
+  /** The hashes that have more expired fields than the last batch deleted. */
+  #unfinished: Expiry[] = [];
+  /** Counts the losses of leadership, so that callbacks from an earlier one are ignored. */
+  #reign = 0;
+
+  constructor(node: JobServices, replica: JobReplica, state: ExpiryState, what: ExpiryKind) {
+    this.#what = what;
+    this.#node = node;
+    this.#state = state;
+    this.#replica = replica;
+  }
+
+  /** The store has durably flushed the state as of this log time. */
+  flushed(logTimeMs: number): void {
+    this.#flushedMs = logTimeMs;
+  }
+
+  leadershipLost(): void {
+    this.#reign += 1;
+    this.#next = undefined;
+    this.#beginMs = 0;
+    this.#fullSweepMs = Number.NEGATIVE_INFINITY;
+    this.#busy = false;
+    this.#unfinished = [];
+    if (this.#batch !== undefined) release(this.#batch);
+    this.#batch = undefined;
+  }
+
+  get #mayRemove(): boolean {
+    const { counts } = this.#state;
+    const count = this.#what === "keys" ? counts.expiring : counts.hashesWithTtls;
+    return this.#node.activeExpiry && this.#replica.accepts && count > 0 && !this.#node.store.full;
+  }
+
+  tick(nowMs: number): void {
+    if (this.#busy || !this.#mayRemove) return;
+    if (this.#unfinished.length > 0) {
+      const endings = this.#unfinished;
+      this.#unfinished = [];
+      this.#busy = true;
+      return this.#prepare({ endings, pins: [] });
+    }
+    if (this.#next === undefined) {
+      if (nowMs - this.#sweptMs < EXPIRY_SWEEP_MS) return;
+      this.#begin(nowMs);
+    }
+    this.#busy = true;
+    this.#find();
+  }
+
+  #begin(nowMs: number): void {
+    this.#sweptMs = nowMs;
+    if (nowMs - this.#fullSweepMs >= EXPIRY_FULL_SWEEP_MS) {
+      this.#fullSweepMs = nowMs;
+      this.#beginMs = 0;
+    }
+    this.#next = this.#beginMs;
+    this.#flushedAtBeginMs = this.#flushedMs;
+  }
+
+  #find(): void {
+    const reign = this.#reign;
+    const untilMs = Math.floor(this.#node.env.wallMs());
+    const { space } = this.#state;
+    this.#node.store.findExpired(space, this.#what, this.#next ?? 0, untilMs, EXPIRY_BATCH_KEYS, (endings) => {
+      if (this.#reign === reign) this.#found(space, endings);
+    });
+  }
+
+  #found(space: Keyspace, endings: readonly Expiry[]): void {
+    this.#next = endings.length < EXPIRY_BATCH_KEYS ? undefined : endings.at(-1);
+    if (this.#next === undefined) {
+      this.#beginMs = this.#flushedAtBeginMs;
+      this.#sweptMs = this.#node.env.monotonicMs();
+    }
+    if (endings.length === 0) {
+      this.#busy = false;
+      return;
+    }
+    const needs = endings.map(({ slot, key }) => ({ slot, key, headOnly: this.#what === "keys" }));
+    this.#fetch({ endings, pins: [] }, needs);
+  }
+
+  #fetch(batch: Batch, needs: readonly RowNeed[]): void {
+    const reign = this.#reign;
+    this.#state.space.fetch(
+      needs,
+      (pins) => {
+        batch.pins.push(pins);
+        if (this.#reign === reign) this.#prepare(batch);
+        else release(batch);
+      },
+      "background",
+    );
+  }
+
+  /** Fetches level by level, because only the head rows and the inner pages tell which leaves hold the fields. */
+  #prepare(batch: Batch): void {
+    const { endings } = batch;
+    const clockMs = Math.floor(this.#node.env.wallMs());
+    const missing =
+      this.#what === "keys"
+        ? []
+        : endings.flatMap(({ slot, key }) =>
+            this.#state.missingForFields(slot, latin1Bytes(key), membersOfEach(endings), clockMs),
+          );
+    if (missing.length > 0) return this.#fetch(batch, missing);
+    this.#batch = batch;
+    this.runTimeSlice();
+  }
+
+  get client(): this {
+    return this;
+  }
+
+  /** Proposes the batch if admission control lets it through now. */
+  runTimeSlice(): boolean {
+    const batch = this.#batch;
+    // The replica has lost its leadership since the batch was queued.
+    if (batch === undefined) return true;
+    const { env, admission } = this.#node;
+    const isLate = env.wallMs() - (batch.endings[0] as Expiry).expiresAtMs > EXPIRY_LATE_MS;
+    if (!isLate && !admission.begin(this, BATCH_WORK_BYTES)) return true;
+    this.#batch = undefined;
+    this.#remove(batch, isLate ? 0 : BATCH_WORK_BYTES);
+    return true;
+  }
+
+  #remove(batch: Batch, workBytes: number): void {
+    const { endings } = batch;
+    const isAboutKeys = this.#what === "keys";
+    mark(isAboutKeys ? "replica: keys that have ended are removed" : "replica: members that have ended are removed");
+    const reign = this.#reign;
+    let open = endings.length;
+    let all = true;
+    const answered = (done: boolean): void => {
+      open -= 1;
+      all &&= done;
+      if (open > 0) return;
+      release(batch);
+      if (workBytes > 0) this.#node.admission.end(workBytes);
+      if (this.#reign !== reign) return;
+      // Some keys may not have been deleted, so the next sweep starts at the beginning.
+      if (!all) this.#fullSweepMs = Number.NEGATIVE_INFINITY;
+      this.#busy = false;
+    };
+    const more = isAboutKeys ? [] : [encodeFieldsMax(membersOfEach(endings))];
+    for (const ending of endings) {
+      const args = [latin1Bytes(ending.key), ...more];
+      const complete = (reply?: Reply): void => {
+        if (this.#reign === reign && reply?.type === "integer" && reply.value !== 0) this.#unfinished.push(ending);
+        answered(reply !== undefined && reply.type !== "error");
+      };
+      this.#replica.submitWrite(
+        new InternalRequest(isAboutKeys ? EXPIRE_KEY : EXPIRE_FIELDS, args, complete, ending.slot),
+        args,
+      );
+    }
+  }
+}
+
+/** Expired keys, or hashes with expired fields, whose rows are pinned in memory. */
+interface Batch {
+  readonly endings: readonly Expiry[];
+  readonly pins: Pins[];
+}
+
+function release({ pins }: Batch): void {
+  for (const one of pins.splice(0)) one.release();
+}
+
+/** The number of fields that one batch deletes from each of these hashes. */
+const membersOfEach = ({ length }: readonly Expiry[]): number => Math.floor(EXPIRY_BATCH_FIELDS / length);

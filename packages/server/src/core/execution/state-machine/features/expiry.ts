@@ -1,0 +1,42 @@
+import { ByteReader } from "../../../base/index.ts";
+import { deleteExpiredFields, NOT_RESIDENT, OK, prefetchExpiredFields } from "../../commands/index.ts";
+import type { ShardFeature, ShardState } from "../feature.ts";
+import { ActiveExpiry, type ExpiryState } from "./active-expiry.ts";
+
+/**
+ * Expiry of keys and hash fields. Commands decide by log time whether something has expired, so these operations only reclaim space.
+ * Their slots carry the store's number of the database, as the expiry index does.
+ */
+export function expiryFeature(state: ShardState): ShardFeature<"time" | "expireKey" | "expireFields"> {
+  const { space, applied, counts, context, limits } = state;
+  const expiryState: ExpiryState = {
+    space,
+    counts,
+    missingForFields(slot, key, fieldsMax, clockMs) {
+      context.setClock(applied.logTimeMs, Math.max(applied.logTimeMs, clockMs));
+      context.begin(limits);
+      prefetchExpiredFields(context, slot, key, fieldsMax);
+      return context.missing;
+    },
+  };
+  return {
+    operations: {
+      time: () => OK,
+      expireKey({ slot, args }) {
+        context.begin(limits);
+        return context.deleteIfExpired(slot, args[0] as Uint8Array) ? OK : NOT_RESIDENT;
+      },
+      expireFields({ slot, args }, place) {
+        const [key, fieldsMax] = args as [Uint8Array, Uint8Array];
+        context.version = place;
+        context.begin(limits);
+        const reply = deleteExpiredFields(context, slot, key, new ByteReader(fieldsMax).u32());
+        return reply === NOT_RESIDENT ? context.outcomeOfAbort() : reply;
+      },
+    },
+    leaderJobs: (node, replica) => [
+      new ActiveExpiry(node, replica, expiryState, "keys"),
+      new ActiveExpiry(node, replica, expiryState, "members"),
+    ],
+  };
+}

@@ -1,0 +1,25 @@
+import { LEVEL_1, LEVEL_3 } from "../../../base/index.ts";
+import { OK } from "../../commands/index.ts";
+import type { ShardFeature, ShardState } from "../feature.ts";
+import { decodeLevel, type LevelState } from "../level-state.ts";
+
+/** Raises the shard's format level, and sets up the state that the new level needs. */
+export const formatLevelFeature = (
+  { space, applied, context }: ShardState,
+  level: LevelState,
+): ShardFeature<"level"> => ({
+  operations: {
+    level({ args: [target, seeds] }) {
+      const isRaised = level.raise(decodeLevel(target, `shard ${space.group}, index ${applied.index + 1}`));
+      // Collections exist from level 2 on and are ordered by these hash seeds, so the seeds are set only when level 1 ends.
+      if (isRaised && context.level === LEVEL_1 && seeds !== undefined) context.values.setSeeds(seeds);
+      return OK;
+    },
+  },
+  endEntry() {
+    const before = level.current;
+    level.endOfEntry();
+    if (before < LEVEL_3 && level.current >= LEVEL_3) context.values.beginExclusiveIds();
+  },
+  save: ({ put }) => level.writeChanges(put),
+});

@@ -1,0 +1,48 @@
+import { mark } from "../../../base/index.ts";
+import { NOT_RESIDENT, OK } from "../../commands/index.ts";
+import {
+  InternalRequest,
+  type JobReplica,
+  type JobServices,
+  type LeaderJob,
+  type ShardFeature,
+  type ShardState,
+} from "../feature.ts";
+import { COLLECT_PAGES } from "../internal-commands.ts";
+import { NO_LIMITS } from "../row-context.ts";
+import type { ShardValues } from "../shard-values.ts";
+
+/**
+ * Garbage collection of B+tree pages. DEL, LTRIM and expiry unlink whole subtrees without reading them and put their roots into a
+ * queue. The queue is replicated state, so every replica deletes the same pages, also one that has just installed a snapshot.
+ */
+export const pageGcFeature = ({ context }: ShardState): ShardFeature<"collectPages"> => ({
+  operations: {
+    collectPages() {
+      context.begin(NO_LIMITS);
+      return context.values.collectSome() ? OK : NOT_RESIDENT;
+    },
+  },
+  save: ({ put }) => context.values.writeChanges(put),
+  leaderJobs: (node, replica) => [pageCollector(context.values, node, replica)],
+});
+
+/** Proposes one step at a time and at most one per tick. A step deletes up to a few thousand pages. */
+function pageCollector(values: ShardValues, { store }: JobServices, replica: JobReplica): LeaderJob {
+  let inFlight: InternalRequest | undefined;
+  return {
+    tick() {
+      if (inFlight !== undefined || !replica.accepts || !values.hasUnlinkedPages || store.full) return;
+      mark("replica: pages of no value are cleared");
+      // The outcome does not matter, because the next tick looks at the queue again.
+      const request = new InternalRequest(COLLECT_PAGES, [], () => {
+        if (inFlight === request) inFlight = undefined;
+      });
+      inFlight = request;
+      replica.submitWrite(request, request.args);
+    },
+    leadershipLost() {
+      inFlight = undefined;
+    },
+  };
+}

@@ -1,0 +1,103 @@
+/**
+ * The state machine of a shard. It applies entries to the rows and produces the replies. `shard-state-machine.ts` is the apply loop, and
+ * `features/` holds the replicated features, each with its log operations, stored state and leader jobs (`feature.ts`).
+ *
+ * Invariants
+ * - The same entries give the same rows and replies on every replica. Applying uses no clock, no randomness and no setting. A
+ *   script also asks which shard a slot belongs to, which never changes.
+ * - A command is atomic. Its rows, its session, the key counts and the applied position change within one event of the node, so
+ *   a flush holds all of it or nothing. At level 1 the unit is the whole entry.
+ * - An entry is applied by the format level of the state before it.
+ * - A command's work is charged where it touches rows, whether they were in memory or not.
+ * - A retried command, with the same session and sequence number, takes effect once.
+ * - A failed command has an error reply like any other reply. An entry that cannot be decoded stops the replica and is never skipped.
+ *
+ * This folder does not fetch rows (it reports the missing ones and is called again), know Raft roles, or talk to clients.
+ */
+export {
+  type AppliedPosition,
+  AppliedState,
+  decodeConfState,
+  encodeConfState,
+  initialSystemRows,
+  waitingSystemRows,
+} from "./applied.ts";
+export {
+  CLIENT_SESSION_LIMITS,
+  type ClientSessionLimits,
+  decodeSessionNumber,
+  encodeSessionNumber,
+  FAR_AHEAD,
+  isSessionNumbers,
+} from "./client-sessions.ts";
+export {
+  type CommandOrigin,
+  type CommandView,
+  decodeCommandArgs,
+  decodeDatabase,
+  decodeSequence,
+  EntryDecoder,
+  EntryEncoder,
+  encodeCommandArgs,
+  encodeDatabase,
+  encodeSequence,
+  NO_SESSION,
+  originAt,
+  slotField,
+} from "./entry.ts";
+export { InternalRequest, type JobServices, type LeaderJob } from "./feature.ts";
+export {
+  ANNOUNCE,
+  CLIENT_SESSION_CLOSE,
+  CLIENT_SESSION_OPEN,
+  FLUSH,
+  MAP_VERSION,
+  MEMBERS,
+  operationTraits,
+  RAISE_LEVEL,
+  REFUSE,
+  SESSION_OPEN,
+  SWAP,
+  TIME,
+  USERS,
+} from "./internal-commands.ts";
+export {
+  type BlockingKey,
+  CURSOR_IDS_END,
+  decodeKeyOffer,
+  decodeKeyPageReply,
+  decodeKeyPageRequest,
+  decodeKeyWait,
+  encodeKeyOffer,
+  encodeKeyPageReply,
+  encodeKeyPageRequest,
+  encodeKeyWait,
+  KEY_PAGE,
+  KEY_WAIT,
+  type KeyOffer,
+  type KeyPageReply,
+  type KeyPageRequest,
+  keyReadFits,
+  keyReadOf,
+  RANDOM_KEY,
+  SHARD_KEYS,
+  SLOT_KEYS,
+} from "./key-reads.ts";
+export type { KeyWatch } from "./key-watch.ts";
+export { KeylessStateMachine } from "./keyless-state-machine.ts";
+export { KeyspaceStatistics } from "./keyspace-statistics.ts";
+export { decodeLevel, encodeLevel, LevelState } from "./level-state.ts";
+export { Opcode } from "./opcodes.ts";
+export { decodeReply, encodeReply } from "./reply.ts";
+export { COMMAND_LIMITS, type CommandLimits } from "./row-context.ts";
+export {
+  SESSION_ERROR,
+  SESSION_LIMITS,
+  type SessionErrorKind,
+  type SessionLimits,
+  Sessions,
+} from "./sessions.ts";
+export { ShardStateMachine } from "./shard-state-machine.ts";
+export { SlicedRead, SlicedTransaction } from "./sliced-transaction.ts";
+export { type DatabaseKeys, type ReplySink, type ShardLimits, type StateMachine } from "./types.ts";
+export { keptAfter, putVoteOnlyRows, VoteOnlyStateMachine } from "./vote-only-state-machine.ts";

@@ -1,0 +1,89 @@
+import { ByteWriter, DATABASES } from "../../base/index.ts";
+import { type CommandSpec, defineInternalCommand, type FixedLevel, NO_KEYS, ONE_KEY } from "../commands/index.ts";
+import { isSessionNumbers } from "./client-sessions.ts";
+import { FIRST_INTERNAL_OPCODE, Opcode, ShardOpcode, type ShardOperation } from "./opcodes.ts";
+
+function internal(name: string, opcode: number, keys: 0 | 1 = 0, level: FixedLevel = 1): CommandSpec {
+  return defineInternalCommand({
+    name,
+    opcode,
+    level,
+    arity: -1,
+    flags: ["write"],
+    keys: keys === 1 ? ONE_KEY : NO_KEYS,
+  });
+}
+
+// Internal commands are sent and logged by nodes. Clients cannot name them.
+/** Opens the session in which a node forwards writes. */
+export const SESSION_OPEN: CommandSpec = internal("session.open", Opcode.sessionOpen);
+export const CLIENT_SESSION_OPEN: CommandSpec = internal("client-session.open", Opcode.sessionOpen, 0, 2);
+export const CLIENT_SESSION_CLOSE: CommandSpec = internal("client-session.close", Opcode.sessionClose, 0, 2);
+export const REFUSE: CommandSpec = internal("refuse", Opcode.refuse);
+export const ANNOUNCE: CommandSpec = internal("announce", Opcode.announce);
+export const USERS: CommandSpec = internal("users", Opcode.users);
+export const MEMBERS: CommandSpec = internal("members", Opcode.members, 0, 2);
+export const MAP_VERSION: CommandSpec = defineInternalCommand({
+  name: "map.version",
+  opcode: Opcode.mapVersion,
+  level: 1,
+  arity: -1,
+  flags: ["readonly"],
+  keys: NO_KEYS,
+});
+export const TIME: CommandSpec = internal("time.entry", Opcode.time);
+export const EXPIRE_KEY: CommandSpec = internal("key.end", Opcode.expireKey, 1);
+export const EXPIRE_FIELDS: CommandSpec = internal("members.end", Opcode.expireFields, 1, 2);
+export const RAISE_LEVEL: CommandSpec = internal("level.raise", Opcode.level);
+export const COLLECT_PAGES: CommandSpec = internal("pages.clear", Opcode.collectPages);
+export const SWAP: CommandSpec = internal("swap", Opcode.swap, 0, 2);
+export const FLUSH: CommandSpec = internal("flush", Opcode.flush);
+
+/** The argument of EXPIRE_FIELDS that follows the key. */
+export function encodeFieldsMax(fields: number): Uint8Array {
+  const out = new ByteWriter(4);
+  out.u32(fields);
+  return out.copy();
+}
+
+/** What other parts of a node need to know about a log operation. */
+interface OperationTraits {
+  /** The first argument is a key whose head row is prefetched. The operation's slot has the store's number of the database. */
+  readonly hasKey: boolean;
+  /**
+   * Validates the arguments that another node has forwarded, and returns the command to propose. It returns undefined to reject them.
+   * An entry that cannot be applied would stop every replica, so an operation that only the leader proposes rejects everything.
+   */
+  forwarded(args: readonly Uint8Array[]): CommandSpec | undefined;
+}
+
+const LEADER_ONLY: OperationTraits = { hasKey: false, forwarded: () => undefined };
+const forwardable = (forwarded: OperationTraits["forwarded"]): OperationTraits => ({ hasKey: false, forwarded });
+
+const isPairOfDatabases = ([pair, ...rest]: readonly Uint8Array[]): boolean =>
+  pair?.length === 2 && rest.length === 0 && pair.every((database) => database < DATABASES);
+
+const TRAITS: Readonly<Record<ShardOperation, OperationTraits>> = {
+  sessionOpen: forwardable((args) => {
+    if (args.length === 0) return SESSION_OPEN;
+    return isSessionNumbers(args, 1) ? CLIENT_SESSION_OPEN : undefined;
+  }),
+  sessionClose: forwardable((args) => (isSessionNumbers(args, 2) ? CLIENT_SESSION_CLOSE : undefined)),
+  flush: forwardable((args) => (args.length === 0 ? FLUSH : undefined)),
+  swap: forwardable((args) => (isPairOfDatabases(args) ? SWAP : undefined)),
+  expireKey: { ...LEADER_ONLY, hasKey: true },
+  expireFields: { ...LEADER_ONLY, hasKey: true },
+  time: LEADER_ONLY,
+  refuse: LEADER_ONLY,
+  level: LEADER_ONLY,
+  collectPages: LEADER_ONLY,
+};
+
+/** Turns a table by the names of operations into a look-up by opcode, which returns undefined for any other command. */
+export function byOpcode<T>(table: Readonly<Record<ShardOperation, T>>): (opcode: number) => T | undefined {
+  const names = Object.keys(ShardOpcode) as ShardOperation[];
+  const rows = new Map<number, T>(names.map((name) => [ShardOpcode[name], table[name]]));
+  return (opcode) => (opcode < FIRST_INTERNAL_OPCODE ? undefined : rows.get(opcode));
+}
+
+export const operationTraits: (opcode: number) => OperationTraits | undefined = byOpcode(TRAITS);

@@ -1,0 +1,202 @@
+import {
+  ByteReader,
+  ByteWriter,
+  KEY_PAGE_KEYS_MAX,
+  PATTERN_BYTES_MAX,
+  SLOT_COUNT,
+  type Slot,
+} from "../../base/index.ts";
+import { RowKind } from "../../storage/store/index.ts";
+import {
+  array,
+  type BlockingRequest,
+  bulk,
+  type CommandSpec,
+  defineInternalCommand,
+  integer,
+  NO_KEYS,
+  type Reply,
+  slotFor,
+} from "../commands/index.ts";
+import { Opcode } from "./opcodes.ts";
+
+/**
+ * Internal reads about a shard's keys as a whole (docs/formats/messages.md). SCAN, KEYS, DBSIZE, RANDOMKEY, CLUSTER
+ * GETKEYSINSLOT and the blocking commands send them, and `replica/key-reads.ts` answers them.
+ */
+function read(name: string, opcode: number): CommandSpec {
+  return defineInternalCommand({ name, opcode, level: 1, arity: -1, flags: ["readonly"], keys: NO_KEYS });
+}
+
+/** Returns a page of keys from a range of slots that begins at the request's slot. */
+export const KEY_PAGE: CommandSpec = read("keys.page", Opcode.keyPage);
+/** Returns the number of keys in the shard. */
+export const SHARD_KEYS: CommandSpec = read("keys.shard", Opcode.shardKeys);
+/** Returns the number of keys in the request's slot. */
+export const SLOT_KEYS: CommandSpec = read("keys.slot", Opcode.slotKeys);
+/** Returns a random key of the shard, or nil. */
+export const RANDOM_KEY: CommandSpec = read("keys.random", Opcode.randomKey);
+
+/**
+ * A long poll for a blocked client. It returns a `KeyOffer` when one of the keys is ready, or 0 after a while; the node
+ * then polls again.
+ */
+export const KEY_WAIT: CommandSpec = read("keys.wait", Opcode.keyWait);
+
+const KEY_READS = [KEY_PAGE, SHARD_KEYS, SLOT_KEYS, RANDOM_KEY, KEY_WAIT] as const;
+
+/** Finds one of the reads above by its opcode. */
+export const keyReadOf = (opcode: number): CommandSpec | undefined => KEY_READS.find((spec) => spec.opcode === opcode);
+
+/** The ids of scan cursors are below this number, so that an id and a slot together fit into a double. */
+export const CURSOR_IDS_END: number = 2 ** 39;
+
+export interface KeyPageRequest {
+  /**
+   * The id of the cursor, given out by the replica, at which to continue within the first slot. 0 starts at the slot's
+   * first key.
+   */
+  readonly place: number;
+  /** The last slot to scan. */
+  readonly toSlot: Slot;
+  /** About this many keys are examined. The keys of a small slot are always returned together. */
+  readonly keysMax: number;
+  /** A glob pattern that the returned keys must match, if any. */
+  readonly pattern: Uint8Array | undefined;
+}
+
+export interface KeyPageReply {
+  readonly keys: readonly Uint8Array[];
+  /** How many keys were examined. */
+  readonly examined: number;
+  /** Where to continue. It is undefined when all slots have been scanned. */
+  readonly next: { readonly slot: Slot; readonly place: number } | undefined;
+}
+
+const TWO_32 = 2 ** 32;
+/** The request has a u48 cursor id, the u16 last slot and a u32 count. */
+const REQUEST_BYTES = 12;
+
+export function encodeKeyPageRequest({ place, toSlot, keysMax, pattern }: KeyPageRequest): Uint8Array[] {
+  const out = new ByteWriter(REQUEST_BYTES);
+  out.u32(place % TWO_32);
+  out.u16(Math.floor(place / TWO_32));
+  out.u16(toSlot);
+  out.u32(keysMax);
+  return pattern === undefined ? [out.copy()] : [out.copy(), pattern];
+}
+
+/** Returns undefined for malformed arguments. */
+export function decodeKeyPageRequest(args: readonly Uint8Array[]): KeyPageRequest | undefined {
+  const [fields, pattern] = args;
+  if (fields?.length !== REQUEST_BYTES || args.length > 2) return undefined;
+  if (pattern !== undefined && pattern.length > PATTERN_BYTES_MAX) return undefined;
+  const input = new ByteReader(fields);
+  const place = input.u32() + input.u16() * TWO_32;
+  const toSlot = input.u16() as Slot;
+  const keysMax = input.u32();
+  if (place >= CURSOR_IDS_END || toSlot >= SLOT_COUNT || keysMax < 1 || keysMax > KEY_PAGE_KEYS_MAX) return undefined;
+  return { place, toSlot, keysMax, pattern };
+}
+
+/** Whether the arguments are valid for the read. */
+export function keyReadFits(spec: CommandSpec, args: readonly Uint8Array[]): boolean {
+  if (spec === KEY_WAIT) return keyWaitFits(args);
+  return spec === KEY_PAGE ? decodeKeyPageRequest(args) !== undefined : args.length === 0;
+}
+
+function keyWaitFits([fields, ...keys]: readonly Uint8Array[]): boolean {
+  if (fields?.length !== WAIT_BYTES || keys.length === 0) return false;
+  return (
+    fields[0] !== RowKind.stream || (keys.length % 2 === 0 && keys.every((one, at) => at % 2 === 0 || one.length > 0))
+  );
+}
+
+/**
+ * The request has the u8 row kind, the u32 milliseconds that the client has waited and will still wait, and the u32
+ * number of elements that it takes.
+ */
+const WAIT_BYTES = 13;
+const U32_MAX = 2 ** 32 - 1;
+
+/**
+ * For streams, each key is followed by its condition. A `leftMs` of 0 says that the client has stopped waiting and
+ * takes nothing of what it was offered. Without `leftMs` the client waits for ever.
+ */
+export function encodeKeyWait(
+  { kind, keys, marks, most }: Pick<BlockingRequest, "kind" | "keys" | "marks" | "most">,
+  waitedMs: number,
+  leftMs: number = U32_MAX,
+): Uint8Array[] {
+  const out = new ByteWriter(WAIT_BYTES);
+  out.u8(kind);
+  out.u32(Math.min(U32_MAX, Math.max(0, Math.floor(waitedMs))));
+  out.u32(Math.min(U32_MAX, Math.max(0, Math.ceil(leftMs))));
+  out.u32(Math.min(U32_MAX, most));
+  return [out.copy(), ...(marks === undefined ? keys : keys.flatMap((key, at) => [key, marks[at] as Uint8Array]))];
+}
+
+/** A key that a client is blocked on. */
+export interface BlockingKey {
+  readonly slot: Slot;
+  readonly key: Uint8Array;
+  /** For a stream: the condition that its entries must meet. */
+  readonly mark: Uint8Array | undefined;
+}
+
+export interface KeyWait {
+  readonly kind: number;
+  readonly waitedMs: number;
+  readonly leftMs: number;
+  readonly most: number;
+  readonly keys: readonly BlockingKey[];
+}
+
+/** Tells a blocked client that a key is ready. */
+export interface KeyOffer {
+  /** The index of that key among the keys of the request. */
+  readonly at: number;
+  /** How many of the key's elements this client may take. */
+  readonly most: number;
+}
+
+export const encodeKeyOffer = ({ at, most }: KeyOffer): Reply => array([integer(at), integer(Math.min(U32_MAX, most))]);
+
+/** Returns undefined if no key is ready yet. */
+export function decodeKeyOffer(reply: Reply): KeyOffer | undefined {
+  const [at, most] = reply.type === "array" ? reply.items : [];
+  return at?.type === "integer" && most?.type === "integer"
+    ? { at: Number(at.value), most: Number(most.value) }
+    : undefined;
+}
+
+/** The caller must have checked the arguments with `keyReadFits`. */
+export function decodeKeyWait(given: Slot, [fields, ...keys]: readonly Uint8Array[]): KeyWait {
+  const input = new ByteReader(fields as Uint8Array);
+  const [kind, waitedMs, leftMs, most] = [input.u8(), input.u32(), input.u32(), input.u32()];
+  const isMarked = kind === RowKind.stream;
+  const wanted: BlockingKey[] = [];
+  for (let at = 0; at < keys.length; at += isMarked ? 2 : 1) {
+    const key = keys[at] as Uint8Array;
+    wanted.push({ slot: slotFor(given, key), key, mark: isMarked ? keys[at + 1] : undefined });
+  }
+  return { kind, waitedMs, leftMs, most, keys: wanted };
+}
+
+export const encodeKeyPageReply = ({ keys, examined, next }: KeyPageReply): Reply =>
+  array([integer(next?.slot ?? SLOT_COUNT), integer(next?.place ?? 0), integer(examined), array(keys.map(bulk))]);
+
+/** Returns undefined for a malformed reply. */
+export function decodeKeyPageReply(reply: Reply): KeyPageReply | undefined {
+  if (reply.type !== "array") return undefined;
+  const [slot, place, examined, found] = reply.items;
+  if (slot?.type !== "integer" || place?.type !== "integer" || examined?.type !== "integer") return undefined;
+  if (found?.type !== "array") return undefined;
+  const keys: Uint8Array[] = [];
+  for (const item of found.items) {
+    if (item.type !== "bulk") return undefined;
+    keys.push(item.bytes);
+  }
+  const at = { slot: Number(slot.value) as Slot, place: Number(place.value) };
+  return { keys, examined: Number(examined.value), next: at.slot < SLOT_COUNT ? at : undefined };
+}

@@ -1,0 +1,56 @@
+import { InvariantViolation, type Level } from "../../base/index.ts";
+import type { Entry } from "../../raft/index.ts";
+import type { Keyspace, RowNeed } from "../../storage/store/index.ts";
+import type { CommandSpec, Reply } from "../commands/index.ts";
+import { AppliedState } from "./applied.ts";
+import type { LeaderJob } from "./feature.ts";
+import type { KeyspaceView, ReplySink, StateMachine, StateReader } from "./types.ts";
+
+const NO_KEYS: KeyspaceView = {
+  keys: 0,
+  expiringKeys: 0,
+  hashesWithTtls: 0,
+  keysInSlot: () => 0,
+  database: () => ({ keys: 0, expiring: 0, number: 0 }),
+  slotOfKey() {
+    throw new InvariantViolation("a state without keys is not asked for one");
+  },
+  lengthOf: () => 0,
+};
+
+/** The base of state machines whose whole state is in system rows, so that it is always in memory. */
+export abstract class KeylessStateMachine implements StateMachine {
+  readonly applied: AppliedState;
+  abstract readonly level: Level;
+  readonly keyspace: KeyspaceView = NO_KEYS;
+  readonly hasRows = false;
+  readonly keysNeeded = undefined;
+  readonly reads: StateReader = {
+    run: (spec) => this.read(spec),
+    missing: [],
+    stopped: false,
+    undecided: false,
+    commit: () => undefined,
+    changedSince: () => false,
+  };
+
+  constructor(space: Keyspace) {
+    this.applied = AppliedState.read((name) => space.system(name));
+  }
+
+  protected abstract read(spec: CommandSpec): Reply;
+  abstract apply(entry: Entry, replies: ReplySink | undefined): undefined;
+  abstract freeze(): void;
+
+  ahead(): RowNeed[] {
+    return [];
+  }
+
+  leaderJobs(): readonly LeaderJob[] {
+    return [];
+  }
+
+  takeKeys(): void {}
+
+  watchKeys(): void {}
+}

@@ -1,0 +1,73 @@
+import type { Slot } from "../../../base/index.ts";
+import { type CommandSpec, keysOf, lastKey, level1 } from "../../commands/index.ts";
+import { EntryDecoder } from "../entry.ts";
+import { operationTraits } from "../internal-commands.ts";
+import { decodeLevel } from "../level-state.ts";
+import { Opcode } from "../opcodes.ts";
+import { NO_LIMITS, type RowContext } from "../row-context.ts";
+
+/** Checks an entry of level 1 before its first command runs. */
+export class Level1Check {
+  readonly #context: RowContext;
+  readonly #scout: EntryDecoder = new EntryDecoder();
+  /** The positions of the commands that are refused because their values are too large together. */
+  readonly #refused: number[] = [];
+
+  constructor(context: RowContext) {
+    this.#context = context;
+  }
+
+  /**
+   * Afterwards `context.missing` lists the entry's rows that are not in memory. This also throws for anything in the
+   * entry that cannot be decoded: level 1 stores no position within an entry, so an entry must not begin unless it can
+   * be completed. `where` names the entry in that error.
+   */
+  look(data: Uint8Array, where: string, specOf: (opcode: number) => CommandSpec): void {
+    const scout = this.#scout;
+    const context = this.#context;
+    this.#refused.length = 0;
+    context.begin(NO_LIMITS);
+    scout.open(data, where);
+    for (let position = 0; scout.next(); position += 1) {
+      const { opcode, slot, args } = scout.command;
+      if (opcode === Opcode.expireKey) context.head(slot, args[0] as Uint8Array);
+      else if (opcode === Opcode.level) decodeLevel(args[0], where);
+      if (operationTraits(opcode) !== undefined) continue;
+      if (!lookForRows(context, specOf(opcode), slot, args)) this.#refused.push(position);
+    }
+  }
+
+  /** Whether the command at this position of the last checked entry is refused. */
+  refuses(position: number): boolean {
+    return this.#refused.length > 0 && this.#refused.includes(position);
+  }
+}
+
+/**
+ * Looks up the rows that a command of level 1 needs, so that `context.missing` lists those that are not in memory. At
+ * level 1 all rows of an entry are in memory before its first command runs, and that state decides which commands need
+ * too many values. Returns false if this command does.
+ */
+function lookForRows(context: RowContext, spec: CommandSpec, slot: Slot, args: readonly Uint8Array[]): boolean {
+  if (level1.needsSeveralValues(spec)) return lookForSeveral(context, spec, slot, args);
+  const { keys } = spec;
+  if (keys.first === 0) return true;
+  const values = level1.valuePositions(spec, args);
+  const lastValue = values.first === 0 ? -1 : lastKey(values, args.length);
+  for (let at = keys.first - 1, last = lastKey(keys, args.length); at <= last; at += keys.step) {
+    const key = args[at] as Uint8Array;
+    if (at < values.first - 1 || at > lastValue) context.head(slot, key);
+    else context.get(slot, key);
+  }
+  return true;
+}
+
+function lookForSeveral(context: RowContext, spec: CommandSpec, slot: Slot, args: readonly Uint8Array[]): boolean {
+  let known = true;
+  for (const key of keysOf(spec, args)) if (context.head(slot, key) === undefined) known = false;
+  if (!known) return true;
+  const values = level1.valuesOf(spec, args);
+  if (level1.exceedsValues(context, slot, values) === true) return false;
+  for (const key of values) context.get(slot, key);
+  return true;
+}

@@ -1,0 +1,38 @@
+import { expect, test } from "vitest";
+import * as limits from "../../base/index.ts";
+
+const MIB = 1024 * 1024;
+
+/** All by which a replica that applies an entry decides what the entry does, or that it cannot be read. */
+const APPLIED = {
+  VALUE_BYTES_MAX: 8 * MIB,
+  REPLY_BYTES_MAX: 16 * MIB,
+  BITOP_BYTES_MAX: 32 * MIB,
+  COMMAND_VALUES_BYTES_MAX: 64 * MIB,
+  COMMAND_ROWS_MAX: 163_840,
+  COMMAND_WORK_BYTES_MAX: 144 * MIB,
+  TRANSACTION_COMMANDS_MAX: 16_384,
+  TRANSACTION_WATCHED_MAX: 1_024,
+  TRANSACTION_GROWTH_BYTES_MAX: 64 * MIB,
+  TRANSACTION_WRITES_BYTES_MAX: 128 * MIB,
+  TRANSACTION_REPLY_BYTES_MAX: 8 * MIB,
+  TRANSACTION_WORK_MAX: 144 * MIB,
+  WORK_PER_ARGUMENT_BYTES: 2_048,
+  LCS_CELL_WORK_BYTES: 16,
+  SESSION_REPLIES_MAX: 1_024,
+  SESSION_REPLY_BYTES_MAX: 1 * MIB,
+  SESSIONS_PER_GROUP_MAX: 10_000,
+  SESSION_IDLE_MS: 1_800_000,
+  USERS_MAX: 1_000,
+  USER_NAME_BYTES_MAX: 255,
+  USER_RULES_BYTES_MAX: 16_384,
+  USERS_BYTES_MAX: 262_144,
+};
+
+test("two builds with other limits applied the same EXEC differently, and nothing kept them apart", () => {
+  const why =
+    "Replicas with another limit would have other data after the same entry. Raise PEER_PROTOCOL_VERSION (core/transport/codec.ts) " +
+    "together with it, so that such builds do not speak with each other, and only then change it here. Nodes whose logs hold " +
+    "entries that not all replicas have applied must not be updated over such a change: stop them in peace, all at once";
+  expect(limits, why).toMatchObject(APPLIED);
+});

@@ -1,0 +1,56 @@
+/**
+ * Opcodes of internal commands, which nodes send to each other and put into entries. Clients' commands have the opcodes of the
+ * command table, all below 0xff00. An opcode is part of the log format: never change one or use it again.
+ */
+
+export const FIRST_INTERNAL_OPCODE = 0xff00;
+
+/** Log operations of a shard. The compiler checks that a feature handles each of them (`shard-state-machine.ts`). */
+export const ShardOpcode = {
+  /** Opens a session and replies with its id. With a base sequence number as its argument, it opens a client's session. */
+  sessionOpen: 0xff00,
+  /** Advances log time and changes nothing else. */
+  time: 0xff01,
+  /** Replaces a command of a session that the leader has rejected. It consumes the sequence number and replies with the error. */
+  refuse: 0xff03,
+  /** Deletes a key if it has expired by log time. */
+  expireKey: 0xff04,
+  /** Raises the group's format level from the next entry on. */
+  level: 0xff07,
+  /** Closes a client's session. */
+  sessionClose: 0xff08,
+  /** Deletes some of the pages that no value links to any more. */
+  collectPages: 0xff09,
+  /** Swaps two databases. */
+  swap: 0xff0b,
+  /** Deletes up to a given number of the fields of a hash that have expired by log time. */
+  expireFields: 0xff0c,
+  /** Deletes all keys of the shard. If the slot has the flag `isInAnySlots`, it deletes only the keys of that slot's database. */
+  flush: 0xff10,
+} as const;
+
+export type ShardOperation = keyof typeof ShardOpcode;
+
+const OtherOpcode = {
+  // Log operations of the meta group, which also applies `time` and `level`.
+  /** Records a node's addresses as of a boot counter. */
+  announce: 0xff02,
+  /** Replaces all ACL users if they still have the expected version. */
+  users: 0xff05,
+  /** Replaces the cluster's membership if it still has the expected version. It needs level 2. */
+  members: 0xff0a,
+
+  // Reads, which never appear in an entry.
+  /** Asks the leader how far its followers have replicated the log. */
+  holding: 0xff06,
+  /** Asks the meta group for the version of the cluster map. */
+  mapVersion: 0xff0d,
+  // Reads about the keys of a shard (`key-reads.ts`). They must keep the highest numbers.
+  keyPage: 0xff11,
+  shardKeys: 0xff12,
+  slotKeys: 0xff13,
+  randomKey: 0xff14,
+  keyWait: 0xff15,
+} as const;
+
+export const Opcode: typeof ShardOpcode & typeof OtherOpcode = { ...ShardOpcode, ...OtherOpcode };

@@ -1,0 +1,104 @@
+import { PREFETCH_ROWS_MAX, type Slot } from "../../base/index.ts";
+import type { Env } from "../../env/index.ts";
+import { type Keyspace, PREFETCH_KEYS_MAX, type RowNeed } from "../../storage/store/index.ts";
+import { type CommandSpec, keysOf, readsValues, slotFor } from "../commands/index.ts";
+import type { Databases } from "./databases.ts";
+import { type CommandView, EntryDecoder, type FirstArguments } from "./entry.ts";
+import { operationTraits } from "./internal-commands.ts";
+import type { Read } from "./types.ts";
+
+/**
+ * When a command has to wait for rows, the keys of this many later commands are fetched with them. That fills a few
+ * engine reads, and decoding these commands again for every wait is still cheap.
+ */
+const APPLY_AHEAD_COMMANDS = 256;
+/** Prefetching a single key into the CPU cache gains nothing. */
+const WARMED_KEYS_MIN = 2;
+
+/**
+ * Prefetches the rows that commands will probably need: from the engine into memory, and from memory into the CPU
+ * cache.
+ */
+export class Prefetcher implements FirstArguments {
+  readonly #env: Pick<Env, "latin1">;
+  readonly #space: Keyspace;
+  readonly #commands: (opcode: number) => CommandSpec | undefined;
+  readonly #databases: Databases;
+  /** The keys of a small shard are in the CPU cache anyway. */
+  readonly #isWorthWarming: () => boolean;
+  readonly #scout: EntryDecoder = new EntryDecoder();
+
+  constructor(
+    env: Pick<Env, "latin1">,
+    space: Keyspace,
+    commands: (opcode: number) => CommandSpec | undefined,
+    databases: Databases,
+    isWorthWarming: () => boolean,
+  ) {
+    this.#isWorthWarming = isWorthWarming;
+    this.#env = env;
+    this.#space = space;
+    this.#commands = commands;
+    this.#databases = databases;
+  }
+
+  /** The missing rows of an entry's commands. `where` names the entry in the error if it cannot be decoded. */
+  rowsOf(data: Uint8Array, where: string): RowNeed[] {
+    const rows: RowNeed[] = [];
+    this.#scout.open(data, where);
+    while (this.#scout.next()) this.#add(this.#scout.command, rows);
+    return rows;
+  }
+
+  /** Adds the missing rows of the following commands to those that the current command waits for. */
+  addFollowing(decoder: EntryDecoder, rows: RowNeed[]): RowNeed[] {
+    const scout = this.#scout;
+    scout.follow(decoder);
+    let left = APPLY_AHEAD_COMMANDS;
+    for (; left > 0 && rows.length < PREFETCH_ROWS_MAX && scout.next(); left -= 1) this.#add(scout.command, rows);
+    return rows;
+  }
+
+  /** Prefetches the first keys of the following commands into the CPU cache. Returns how many commands that covers. */
+  warmFollowing(decoder: EntryDecoder): number {
+    if (decoder.left < WARMED_KEYS_MIN || !this.#isWorthWarming()) return decoder.left;
+    const count = decoder.skim(PREFETCH_KEYS_MAX, this);
+    this.#space.prefetchKeys();
+    return count;
+  }
+
+  /** Prefetches the first keys of reads into the CPU cache, starting at index `from`. */
+  warmReads(reads: readonly Read[], from: number): void {
+    const end = Math.min(reads.length, from + PREFETCH_KEYS_MAX);
+    if (end - from < WARMED_KEYS_MIN || !this.#isWorthWarming()) return;
+    for (let at = from; at < end; at += 1) {
+      const { request, args } = reads[at] as Read;
+      const key = args[0];
+      if (key !== undefined) this.#expect(request.spec, request.slot, key, 0, key.length);
+    }
+    this.#space.prefetchKeys();
+  }
+
+  first(opcode: number, slot: Slot, bytes: Uint8Array, from: number, to: number): void {
+    this.#expect(this.#commands(opcode), slot, bytes, from, to);
+  }
+
+  #expect(spec: CommandSpec | undefined, slot: Slot, bytes: Uint8Array, from: number, to: number): void {
+    if (spec?.keys.first === 1) this.#space.addPrefetchKey(this.#databases.storedSlotOf(slot), bytes, from, to);
+  }
+
+  /** Adds the head rows of the command's keys. Only running the command shows which long values and pages it needs. */
+  #add({ opcode, slot: given, args }: CommandView, rows: RowNeed[]): void {
+    const spec = this.#commands(opcode);
+    const isOperation = operationTraits(opcode)?.hasKey === true;
+    const keys = isOperation ? args.slice(0, 1) : spec === undefined ? [] : keysOf(spec, args);
+    // A command that reads no value only overwrites or deletes, and for that the key index is enough.
+    const blind = spec !== undefined && spec.keysIn === undefined && !readsValues(spec, args);
+    for (const key of keys) {
+      // The slot of an expiry operation already has the store's number of the database.
+      const slot = isOperation ? given : slotFor(this.#databases.storedSlotOf(given), key);
+      const known = blind ? this.#space.expiryOf(slot, key) : this.#space.head(slot, key);
+      if (known === undefined) rows.push({ slot, key: this.#env.latin1(key), headOnly: true });
+    }
+  }
+}

@@ -1,0 +1,488 @@
+import {
+  assert,
+  COMMAND_ROWS_MAX,
+  COMMAND_VALUES_BYTES_MAX,
+  COMMAND_WORK_BYTES_MAX,
+  databaseOf,
+  HEAD_VALUE_BYTES_MAX,
+  LEVEL_1,
+  LEVEL_3,
+  type Level,
+  mark,
+  type Slot,
+  VALUE_BYTES_MAX,
+} from "../../base/index.ts";
+import type { Env } from "../../env/index.ts";
+import { exclusiveIdOf, hasLegacyId, idOf, nextExpiryOf, valuePages } from "../../storage/btree/index.ts";
+import {
+  type FoundKey,
+  type Keyspace,
+  NEVER_MS,
+  NO_ROW,
+  newRow,
+  type Row,
+  type RowHead,
+  RowKind,
+  type RowNeed,
+} from "../../storage/store/index.ts";
+import { ROW_WORK_BYTES } from "../admission/index.ts";
+import {
+  type CommandContext,
+  err,
+  NOT_RESIDENT,
+  type Reply,
+  type RowChange,
+  type RowEdit,
+  type Scripts,
+  slotFor,
+  TOO_MUCH_WORK,
+  VALUES_TOO_LARGE,
+} from "../commands/index.ts";
+import type { KeyCounts } from "./counts.ts";
+import type { Databases } from "./databases.ts";
+import type { KeyWatch } from "./key-watch.ts";
+import { type PageBudget, ShardValues } from "./shard-values.ts";
+import type { SlicedContext, SlicedTransaction } from "./sliced-transaction.ts";
+
+/**
+ * How many rows of unknown size a command fetches with their values at once. Of further rows it fetches the heads
+ * first, because their values together could exceed the command's limit, and only the heads tell their lengths.
+ */
+const COMMAND_WHOLE_ROWS: number = COMMAND_VALUES_BYTES_MAX / VALUE_BYTES_MAX;
+
+const LOST_PAGE = err(
+  "a key of this command has lost data, because release 0.2.0 let it share pages with another key; nothing was done. Delete the key or restore it from a backup. `sherd check --data` lists such keys.",
+);
+
+/** The limits of one command. They are charged where the command touches rows, whether those were in memory or not. */
+export interface CommandLimits {
+  /** Row look-ups, including repeated ones. */
+  readonly rowsMax: number;
+  /**
+   * The bytes of the values that the command reads. Each value counts once, because they are all in memory together.
+   */
+  readonly valuesBytesMax: number;
+  /** The bytes that the command scans or writes, including repeats. */
+  readonly workBytesMax: number;
+}
+
+export const COMMAND_LIMITS: CommandLimits = {
+  rowsMax: COMMAND_ROWS_MAX,
+  valuesBytesMax: COMMAND_VALUES_BYTES_MAX,
+  workBytesMax: COMMAND_WORK_BYTES_MAX,
+};
+
+/** For commands whose cost has been checked in advance. */
+export const NO_LIMITS: CommandLimits = {
+  rowsMax: Number.POSITIVE_INFINITY,
+  valuesBytesMax: Number.POSITIVE_INFINITY,
+  workBytesMax: Number.POSITIVE_INFINITY,
+};
+
+/**
+ * A command's view of the rows. It hides expired keys, maintains the key counts, records missing rows and charges the
+ * command's work. Expiry is judged by log time, and for a read also by the leader's clock. Once a command exceeds a
+ * limit, every row looks absent from memory, so the command ends without effect.
+ */
+export class RowContext implements CommandContext, PageBudget, SlicedContext {
+  nowMs = 0;
+  version = 0;
+  level: Level = LEVEL_1;
+  /** The command has met a row that has expired by `nowMs` but not by log time. */
+  undecided = false;
+  /** The command's look-ups that found a key, and those that did not. */
+  found = 0;
+  missed = 0;
+  /** The expired rows that have been deleted or replaced since `setClock`. */
+  expiredRemoved = 0;
+  /** The rows that the command needs and that are not in memory. */
+  missing: RowNeed[] = [];
+  /** The key lists that the command has asked for and that have been read since, by the store's database number. */
+  readonly keyLists: Map<number, readonly FoundKey[]> = new Map();
+  /** The command needs all keys of the database with this store number, and they have not been read yet. */
+  keysNeeded: number | undefined;
+  rowsLeft = 0;
+  valuesLeft = 0;
+  workLeft = 0;
+  readonly latin1: (bytes: Uint8Array) => string;
+  readonly scripts: Scripts;
+  readonly values: ShardValues;
+  /** The seed of the command's random numbers: its place for a write, and a number from the request for a read. */
+  seed = 0;
+  readonly #space: Keyspace;
+  readonly #counts: KeyCounts;
+  readonly #databases: Databases;
+  /** The large values that the command has read, by database and key, so that each is charged once. */
+  large: Set<string> = new Set();
+  watch: KeyWatch | undefined;
+  parts: SlicedTransaction | undefined;
+  #logTimeMs = 0;
+  /** The command has met a value that names a page that does not exist. */
+  #hasLostPage = false;
+  /** The result of the last `get`. A command that changes a row has nearly always just read it. */
+  #lastKey: Uint8Array | undefined = undefined;
+  #lastSlot: Slot = 0 as Slot;
+  #last: Row | null | undefined = undefined;
+  #lastPlace = 0;
+  /** During `change`: the values that the new rows hold, as `#nameOf` names them. Their pages must not be freed. */
+  #stays: ReadonlySet<string> | undefined;
+
+  constructor(env: Env, space: Keyspace, counts: KeyCounts, databases: Databases, scripts: Scripts) {
+    this.#databases = databases;
+    this.scripts = scripts;
+    this.#space = space;
+    this.#counts = counts;
+    this.latin1 = (bytes) => env.latin1(bytes);
+    this.values = new ShardValues(space, this);
+  }
+
+  slotIn(database: number, slot: Slot): Slot {
+    return this.#databases.slotIn(database, slot);
+  }
+
+  lastSwapOf(slot: Slot): number {
+    return this.#databases.lastSwapOf(databaseOf(slot));
+  }
+
+  setClock(logTimeMs: number, nowMs: number): void {
+    this.#logTimeMs = logTimeMs;
+    this.nowMs = nowMs;
+    this.expiredRemoved = 0;
+  }
+
+  /** Resets the context for the first or a repeated run of a command. */
+  begin({ rowsMax, valuesBytesMax, workBytesMax }: CommandLimits): void {
+    this.undecided = false;
+    this.#hasLostPage = false;
+    this.found = 0;
+    this.missed = 0;
+    this.rowsLeft = rowsMax;
+    this.valuesLeft = valuesBytesMax;
+    this.workLeft = workBytesMax;
+    this.#lastKey = undefined;
+    this.keysNeeded = undefined;
+    if (this.missing.length > 0) this.missing = [];
+    if (this.large.size > 0) this.large = new Set();
+    this.parts = undefined;
+    this.values.begin();
+  }
+
+  /** The result of a command that has returned NOT_RESIDENT. If no row is missing, the command has failed for good. */
+  outcomeOfAbort(): Reply | typeof NOT_RESIDENT {
+    if (this.missing.length > 0 || this.keysNeeded !== undefined) return NOT_RESIDENT;
+    if (this.#hasLostPage) return LOST_PAGE;
+    mark("machine: command refused by its limits");
+    if (this.valuesLeft < 0) return VALUES_TOO_LARGE;
+    assert(!this.charge(0), "a command whose rows are in memory completes or reaches a limit");
+    return TOO_MUCH_WORK;
+  }
+
+  /** Lowers the limits of a read that has not passed admission control (see admission/limits.ts). */
+  shorten(workMax: number): void {
+    this.rowsLeft = Math.min(this.rowsLeft, Math.floor(workMax / ROW_WORK_BYTES));
+    this.workLeft = workMax;
+  }
+
+  get(given: Slot, key: Uint8Array): Row | null | undefined {
+    this.rowsLeft -= 1;
+    if (this.rowsLeft < 0) return undefined;
+    const slot = slotFor(given, key);
+    const row = this.#space.get(slot, key, !this.values.isReplyOwn);
+    this.#lastKey = key;
+    this.#lastSlot = slot;
+    this.#last = row;
+    this.#lastPlace = this.#space.lastAddress;
+    if (row === undefined) return this.#withoutValue(slot, key);
+    if (row === null || !this.isUnexpired(row.expiresAtMs)) {
+      this.missed += 1;
+      return null;
+    }
+    this.found += 1;
+    if (!this.#mayHold(key, row.payload.length, databaseOf(slot))) return undefined;
+    return row.expiresAtMs === NEVER_MS ? withExpiry(row, 0) : row;
+  }
+
+  /** The row of the last look-up, if that was for this key and nothing has changed since. */
+  #known(slot: Slot, key: Uint8Array): Row | null | undefined {
+    return key === this.#lastKey && slot === this.#lastSlot ? this.#last : undefined;
+  }
+
+  takePage(name: Uint8Array, bytes: number): boolean {
+    this.rowsLeft -= 1;
+    // A small page is charged as work. Only a long one is an overflow page, which counts as a value.
+    if (bytes > 2 * HEAD_VALUE_BYTES_MAX) return this.#mayHold(name, bytes) && this.rowsLeft >= 0;
+    this.workLeft -= bytes;
+    return this.rowsLeft >= 0 && this.workLeft >= 0;
+  }
+
+  missPage(need: RowNeed): void {
+    this.missing.push(need);
+  }
+
+  /** The command ends in the same way as at a limit. */
+  failOnLostPage(): void {
+    this.#hasLostPage = true;
+    this.valuesLeft = -1;
+  }
+
+  /** An expired row needs no fetch of its value. */
+  #withoutValue(slot: Slot, key: Uint8Array): null | undefined {
+    const head = this.#space.head(slot, key);
+    if (head === null || (head !== undefined && !this.isUnexpired(head.expiresAtMs))) {
+      this.missed += 1;
+      return head === null || this.#knowsPages(slot, key) ? null : undefined;
+    }
+    if (head !== undefined) {
+      if (this.#mayHold(key, head.payload.length, databaseOf(slot))) this.missing.push({ slot, key: this.latin1(key) });
+    } else {
+      // The row's length is unknown. Only the first few such rows are fetched whole, and the others head first.
+      const need = { slot, key: this.latin1(key) };
+      this.missing.push(this.missing.length < COMMAND_WHOLE_ROWS ? need : { ...need, headOnly: true });
+    }
+    return undefined;
+  }
+
+  /** `key` may also be the name of a page. */
+  #mayHold(key: Uint8Array, bytes: number, database = 0): boolean {
+    if (bytes > HEAD_VALUE_BYTES_MAX) {
+      const name = `${database} ${this.latin1(key)}`;
+      if (this.large.has(name)) return this.valuesLeft >= 0;
+      this.large.add(name);
+    }
+    this.valuesLeft -= bytes;
+    return this.valuesLeft >= 0;
+  }
+
+  head(given: Slot, key: Uint8Array): RowHead | null | undefined {
+    this.rowsLeft -= 1;
+    if (this.rowsLeft < 0) return undefined;
+    const slot = slotFor(given, key);
+    const row = this.#space.head(slot, key);
+    if (row === undefined) {
+      this.#missHead(slot, key);
+      return undefined;
+    }
+    if (row !== null && row.expiresAtMs > 0 && !this.#knowsPages(slot, key)) return undefined;
+    if (row !== null && this.isUnexpired(row.expiresAtMs)) {
+      this.found += 1;
+      return row.expiresAtMs === NEVER_MS ? withExpiry(row, 0) : row;
+    }
+    this.missed += 1;
+    return null;
+  }
+
+  #missHead(slot: Slot, key: Uint8Array): void {
+    this.missing.push({ slot, key: this.latin1(key), headOnly: true });
+  }
+
+  keysOf(slot: Slot): readonly FoundKey[] | undefined {
+    const database = databaseOf(slot);
+    const keys = this.#counts.keysIn(database) === 0 ? [] : this.keyLists.get(database);
+    if (keys === undefined) this.keysNeeded = database;
+    return keys?.filter(({ expiresAtMs }) => this.isUnexpired(expiresAtMs));
+  }
+
+  keyCount(slot: Slot): number {
+    return this.#counts.keysIn(databaseOf(slot));
+  }
+
+  accessCountOf(key: Uint8Array): number {
+    return this.#space.accessCountOf(key);
+  }
+
+  exists(given: Slot, key: Uint8Array): boolean | undefined {
+    this.rowsLeft -= 1;
+    if (this.rowsLeft < 0) return undefined;
+    const slot = slotFor(given, key);
+    const expiresAtMs = this.#space.expiryOf(slot, key);
+    if (expiresAtMs === undefined) {
+      this.#missHead(slot, key);
+      return undefined;
+    }
+    if (expiresAtMs > 0 && !this.#knowsPages(slot, key)) return undefined;
+    const exists = expiresAtMs !== NO_ROW && this.isUnexpired(expiresAtMs);
+    if (exists) this.found += 1;
+    else this.missed += 1;
+    return exists;
+  }
+
+  isUnexpired(expiresAtMs: number): boolean {
+    if (expiresAtMs === 0 || expiresAtMs > this.nowMs) return true;
+    if (expiresAtMs > this.#logTimeMs) this.undecided = true;
+    return false;
+  }
+
+  charge(bytes: number): boolean {
+    this.workLeft -= bytes;
+    return this.workLeft >= 0 && this.valuesLeft >= 0 && this.rowsLeft >= 0;
+  }
+
+  lengthOf(given: Slot, key: Uint8Array): number | undefined {
+    const row = this.#space.head(slotFor(given, key), key);
+    if (row === undefined) return undefined;
+    return row !== null && this.isUnexpired(row.expiresAtMs) ? row.payload.length : 0;
+  }
+
+  put(given: Slot, key: Uint8Array, row: Row): void {
+    const slot = slotFor(given, key);
+    this.workLeft -= row.payload.length;
+    const before = this.#known(slot, key);
+    this.#lastKey = undefined;
+    let endedMs: number | undefined;
+    if (before === undefined) endedMs = this.#space.expiryOf(slot, key);
+    else endedMs = before === null ? NO_ROW : before.expiresAtMs;
+    assert(endedMs !== undefined, "it is known when a row ends that a command replaces");
+    if (endedMs === NO_ROW) this.#counts.change(slot, 1);
+    else if (this.#hasEnded(endedMs)) this.expiredRemoved += 1;
+    this.#countExpiring(slot, endedMs, row.expiresAtMs);
+    const isPlain = row.kind === RowKind.string;
+    const id = isPlain ? 0 : idOf(row.payload);
+    const nextExpiryMs = isPlain ? 0 : nextExpiryOf(row.payload);
+    // A row without an expiry time has neither pages nor fields with a TTL, so its value need not be read.
+    const beforeMs = endedMs > 0 ? this.#giveUpValue(slot, key, id === 0 ? undefined : row.payload, before) : 0;
+    // The copy of a value that has no pages at present has an id, too. Level 2 gives that id out again.
+    if (id !== 0 && this.level >= LEVEL_3) this.values.consumeId(id);
+    if (beforeMs !== nextExpiryMs) this.#setFieldExpiry(slot, key, beforeMs, nextExpiryMs);
+    const mustBeSeen = row.expiresAtMs === 0 && (id !== 0 || nextExpiryMs !== 0);
+    this.#space.put(slot, key, mustBeSeen ? withExpiry(row, NEVER_MS) : row);
+    this.watch?.written(slot, key);
+  }
+
+  /** Edits the row in place. Its TTL, its value id and its next field expiry stay the same. */
+  editRow(given: Slot, key: Uint8Array, edit: RowEdit): void {
+    const slot = slotFor(given, key);
+    this.workLeft -= edit.bytes;
+    const place = this.#known(slot, key) === undefined ? 0 : this.#lastPlace;
+    this.#lastKey = undefined;
+    this.watch?.written(slot, key);
+    const room = this.#space.editInPlace(slot, key, edit.after, this.version, place);
+    if (room !== undefined) return edit.applyInPlace(room);
+    const row = this.#space.get(slot, key, false);
+    assert(row !== undefined && row !== null, "who changes a row has seen it");
+    const payload = new Uint8Array(Math.max(edit.before, edit.after));
+    payload.set(row.payload);
+    edit.applyInPlace(payload);
+    this.#space.put(slot, key, newRow(row.kind, row.expiresAtMs, this.version, payload.subarray(0, edit.after)));
+  }
+
+  /**
+   * Frees the pages of the key's present value, unless the value lives on in the head row `next` or under another key.
+   * Returns the time at which its next hash field would have expired.
+   */
+  #giveUpValue(slot: Slot, key: Uint8Array, next: Uint8Array | undefined, before?: Row | null): number {
+    if ((before?.kind ?? this.#space.kindOf(slot, key)) === RowKind.string) return 0;
+    const payload = (before ?? this.#space.get(slot, key, false))?.payload;
+    assert(payload !== undefined, "who replaces or deletes a row with an end has seen that its pages are known");
+    const id = idOf(payload);
+    if (id !== 0 && !this.#livesOn(slot, key, payload, next)) this.values.unlink(slot, id, valuePages(payload));
+    return nextExpiryOf(payload);
+  }
+
+  #livesOn(slot: Slot, key: Uint8Array, payload: Uint8Array, next: Uint8Array | undefined): boolean {
+    const id = idOf(payload);
+    if (this.level >= LEVEL_3 && hasLegacyId(payload)) {
+      // Other keys may have the same legacy id, but such an id never moves between keys.
+      if (next !== undefined && hasLegacyId(next)) return idOf(next) === id;
+      if (!this.values.isClaimedBy(slot, id, key)) return false;
+    }
+    if (next !== undefined && this.#trustedIdOf(next) === id) return true;
+    return this.#stays?.has(this.#nameOf(slot, id)) === true;
+  }
+
+  #trustedIdOf(payload: Uint8Array): number {
+    return this.level < LEVEL_3 ? idOf(payload) : exclusiveIdOf(payload);
+  }
+
+  /** Level 2 takes values with the same id for one value, even in different slots. */
+  #nameOf(slot: Slot, id: number): string {
+    return `${this.level < LEVEL_3 ? 0 : slot} ${id}`;
+  }
+
+  #setFieldExpiry(slot: Slot, key: Uint8Array, beforeMs: number, afterMs: number): void {
+    this.#space.setFieldExpiry(slot, key, beforeMs, afterMs);
+    if (beforeMs === 0) this.#counts.changeHashesWithTtls(slot, 1);
+    else if (afterMs === 0) this.#counts.changeHashesWithTtls(slot, -1);
+  }
+
+  /**
+   * Call this before overwriting or deleting a row whose expiry field is set. If the row is a collection that is not in
+   * memory, it queues a fetch and returns false, because the head row is needed to free the pages.
+   */
+  #knowsPages(slot: Slot, key: Uint8Array): boolean {
+    const kind = this.#space.kindOf(slot, key);
+    if (kind === undefined || kind === RowKind.string || this.#space.get(slot, key, false) !== undefined) return true;
+    this.missing.push({ slot, key: this.latin1(key) });
+    return false;
+  }
+
+  #countExpiring(slot: Slot, beforeMs: number, afterMs: number): void {
+    const ended = beforeMs > 0 && beforeMs !== NEVER_MS;
+    if (ended !== (afterMs !== 0)) this.#counts.changeExpiring(slot, ended ? -1 : 1);
+  }
+
+  /** Deletes the key if it has expired, which no client can observe. Returns false if the row is not in memory. */
+  deleteIfExpired(slot: Slot, key: Uint8Array): boolean {
+    const row = this.#space.head(slot, key);
+    if (row === undefined) {
+      this.#missHead(slot, key);
+      return false;
+    }
+    if (row === null || !this.#hasEnded(row.expiresAtMs)) return true;
+    if (!this.#knowsPages(slot, key)) return false;
+    this.delete(slot, key);
+    return true;
+  }
+
+  delete(given: Slot, key: Uint8Array): boolean {
+    const slot = slotFor(given, key);
+    const endedMs = this.#space.expiryOf(slot, key);
+    assert(endedMs !== undefined, "it is known when a row ends that a command deletes");
+    if (endedMs === NO_ROW) return false;
+    const beforeMs = endedMs > 0 ? this.#giveUpValue(slot, key, undefined) : 0;
+    if (beforeMs !== 0) this.#setFieldExpiry(slot, key, beforeMs, 0);
+    this.#counts.change(slot, -1);
+    this.#countExpiring(slot, endedMs, 0);
+    this.#lastKey = undefined;
+    this.#space.delete(slot, key);
+    this.watch?.written(slot, key);
+    if (!this.#hasEnded(endedMs)) return true;
+    this.expiredRemoved += 1;
+    return false;
+  }
+
+  change(changes: readonly RowChange[]): void {
+    const stay = new Set<string>();
+    for (const { slot, key, row } of changes) {
+      const id = row === null || row.kind === RowKind.string ? 0 : this.#trustedIdOf(row.payload);
+      if (id !== 0) stay.add(this.#nameOf(slotFor(slot, key), id));
+    }
+    this.#stays = stay;
+    for (const { slot, key, row } of changes) {
+      if (row === null) this.delete(slot, key);
+      else this.put(slot, key, row);
+    }
+    this.#stays = undefined;
+  }
+
+  /** This charges nothing, because other replicas may have run the command in one time slice and never call it. */
+  holds(changes: Iterable<RowChange>): boolean {
+    let holds = true;
+    for (const { slot: given, key } of changes) {
+      const slot = slotFor(given, key);
+      const expiresAtMs = this.#space.expiryOf(slot, key);
+      if (expiresAtMs === undefined) this.#missHead(slot, key);
+      if (expiresAtMs === undefined || (expiresAtMs > 0 && !this.#knowsPages(slot, key))) holds = false;
+    }
+    if (!holds) mark("machine: what a transaction has seen has left memory");
+    return holds;
+  }
+
+  #hasEnded(expiresAtMs: number): boolean {
+    return expiresAtMs > 0 && expiresAtMs <= this.nowMs;
+  }
+}
+
+const withExpiry = <Bytes extends RowHead["payload"]>(
+  row: RowHead & { readonly payload: Bytes },
+  expiresAtMs: number,
+) => newRow<Bytes>(row.kind, expiresAtMs, row.version, row.payload);

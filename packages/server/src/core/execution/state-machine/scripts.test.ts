@@ -1,0 +1,225 @@
+import { expect, test } from "vitest";
+import {
+  COMMAND_WORK_BYTES_MAX,
+  groupId,
+  index,
+  latin1,
+  latin1Bytes,
+  replicaId,
+  slot,
+  term,
+} from "../../base/index.ts";
+import type { Env } from "../../env/index.ts";
+import { type Entry, EntryKind } from "../../raft/index.ts";
+import { type Keyspace, NO_ROW, type Row } from "../../storage/store/index.ts";
+import {
+  type CommandSpec,
+  commandByName,
+  commandByOpcode,
+  NOT_RESIDENT,
+  type Reply,
+  scriptCallsOf,
+  TransactionEncoder,
+  transactions,
+} from "../commands/index.ts";
+import { shown } from "../commands/testing/rows.ts";
+import type { Effect } from "../scripting/index.ts";
+import { testEngine } from "../scripting/testing/engine.ts";
+import { initialSystemRows } from "./applied.ts";
+import { EntryEncoder } from "./entry.ts";
+import { ShardStateMachine } from "./shard-state-machine.ts";
+import { SlicedRead } from "./sliced-transaction.ts";
+
+const specOf = (name: string): CommandSpec => commandByName(latin1Bytes(name)) as CommandSpec;
+
+/** One replica: its rows, and what it is told of scripts. */
+class Replica {
+  readonly system: Map<string, Uint8Array>;
+  readonly rows: Map<string, Row> = new Map();
+  readonly effects: Effect[] = [];
+  /** Keys whose rows are not in memory. */
+  readonly onDisk: Set<string> = new Set();
+  isTracing = false;
+  machine: ShardStateMachine;
+
+  constructor(level = 2) {
+    this.system = initialSystemRows([replicaId(1)]);
+    this.system.set("level", new Uint8Array([level, 0]));
+    this.machine = this.open();
+  }
+
+  open(): ShardStateMachine {
+    const { system, rows } = this;
+    const get = (_slot: number, key: Uint8Array) =>
+      this.onDisk.has(latin1(key)) ? undefined : (rows.get(latin1(key)) ?? null);
+    const space = {
+      group: 1,
+      system: (name: string) => system.get(name),
+      systemNames: (prefix: string) => [...system.keys()].filter((name) => name.startsWith(prefix)),
+      putSystem: (name: string, bytes: Uint8Array) => void system.set(name, bytes),
+      deleteSystem: (name: string) => void system.delete(name),
+      get,
+      head: get,
+      expiryOf: (_slot: number, key: Uint8Array) => rows.get(latin1(key))?.expiresAtMs ?? NO_ROW,
+      put: (_slot: number, key: Uint8Array, row: Row) => void rows.set(latin1(key), row),
+      delete: (_slot: number, key: Uint8Array) => void rows.delete(latin1(key)),
+    };
+    const dependencies = {
+      engine: testEngine,
+      shardOf: () => groupId(1),
+      onEffect: (effect: Effect) => void this.effects.push(effect),
+      isTracing: () => this.isTracing,
+    };
+    const env = { latin1 } as unknown as Env;
+    return new ShardStateMachine(
+      env,
+      space as unknown as Keyspace,
+      commandByOpcode,
+      undefined,
+      { lookBytes: 0 },
+      dependencies,
+    );
+  }
+
+  /** The next entry, with one command. */
+  entryOf({ opcode }: CommandSpec, args: readonly Uint8Array[]): Entry {
+    const { applied } = this.machine;
+    const at = applied.index + 1;
+    const encoder = new EntryEncoder();
+    encoder.add(opcode, slot(7), undefined, args);
+    const data = encoder.finish(1_000 * at);
+    return { index: index(at), term: term(applied.term + 1), kind: EntryKind.normal, data };
+  }
+}
+
+/** A shard of two replicas, of which the first proposes. */
+class Shard {
+  readonly replicas: readonly [Replica, Replica] = [new Replica(), new Replica()];
+
+  apply(name: string, ...args: readonly string[]): string {
+    const [leader, follower] = this.replicas;
+    const entry = leader.entryOf(specOf(name), args.map(latin1Bytes));
+    const replies: Reply[] = [];
+    leader.machine.apply(entry, { reply: (_position, reply) => replies.push(reply) });
+    follower.machine.apply(entry, undefined);
+    return shown(replies[0] as Reply);
+  }
+}
+
+test("what a script publishes and logs happens once, where it was proposed", () => {
+  const shard = new Shard();
+  const [leader, follower] = shard.replicas;
+  shard.apply("eval", "redis.log(redis.LOG_WARNING, 'seen') return redis.call('publish', 'news', 'hello')", "0");
+  expect(leader.effects.map(({ type }) => type)).toEqual(["log", "publish"]);
+  expect(follower.effects).toEqual([]);
+  shard.apply("eval", "redis.call('publish', 'news', 'never') while true do end", "0");
+  expect(leader.effects.length).toBe(2);
+});
+
+test("what a script of a read publishes happens when its answer is given, however often it was tried", () => {
+  const { machine, effects } = new Replica();
+  const spec = specOf("eval_ro");
+  const args = ["redis.log(redis.LOG_WARNING, 'seen') return 1", "0"].map(latin1Bytes);
+  for (let tries = 0; tries < 2; tries += 1) machine.reads.run(spec, slot(7), args, 0, COMMAND_WORK_BYTES_MAX, 1);
+  expect(effects).toEqual([]);
+  machine.reads.commit();
+  expect(effects.map(({ type }) => type)).toEqual(["log"]);
+});
+
+test("the reply of a traced script carries each command once, although the script ran again for a missing row", () => {
+  const replica = new Replica();
+  const replies: Reply[] = [];
+  const sink = { reply: (_position: number, reply: Reply) => void replies.push(reply) };
+  const evalOf = (text: string): Entry => replica.entryOf(specOf("eval"), [text, "0"].map(latin1Bytes));
+  replica.machine.apply(evalOf("redis.call('ping')"), sink);
+  replica.isTracing = true;
+  replica.onDisk.add("k");
+  const entry = evalOf("redis.call('ping') return redis.call('get', 'k')");
+  expect(replica.machine.apply(entry, sink)).toHaveLength(1);
+  replica.onDisk.clear();
+  replica.machine.apply(entry, sink);
+  replica.machine.apply(evalOf("for n = 1, 1000 do redis.call('echo', string.rep('x', 4000)) end"), sink);
+  const [untraced, repeated, long] = replies.map(scriptCallsOf);
+  expect(untraced).toBeUndefined();
+  expect(repeated?.lines).toEqual(['[0 lua] "ping"', '[0 lua] "get" "k"']);
+  expect([long?.lines.length, long?.omitted]).toEqual([262, 738]);
+});
+
+test.each([
+  [2, "'blmpop', '1e30', 1, 'k', 'left'", "no error"],
+  [3, "'blmpop', '1e30', 1, 'k', 'left'", "timeout is out of range"],
+  [2, "'bzmpop', 'inf', 1, 'k', 'min'", "timeout is not a float"],
+  [3, "'bzmpop', 'inf', 1, 'k', 'min'", "timeout is out of range"],
+  [2, "'xread', 'block', '9223372036854775807', 'streams', 'k', 0", "not allowed with BLOCK"],
+  [3, "'xread', 'block', '9223372036854775807', 'streams', 'k', 0", "timeout is out of range"],
+])("at level %i a script that calls %s sees: %s", (level, call, seen) => {
+  const replica = new Replica(level);
+  const args = [`local reply = redis.pcall(${call}) return reply and reply.err or 'no error'`, "0"];
+  const replies: Reply[] = [];
+  const entry = replica.entryOf(specOf("eval"), args.map(latin1Bytes));
+  replica.machine.apply(entry, { reply: (_position, reply) => replies.push(reply) });
+  expect(shown(replies[0] as Reply)).toContain(seen);
+});
+
+/** The argument of an EXEC. */
+function execOf(...commands: readonly (readonly [name: string, ...args: string[]])[]): Uint8Array[] {
+  const encoder = new TransactionEncoder();
+  for (const [name, ...args] of commands) encoder.add(specOf(name).opcode, args.map(latin1Bytes));
+  return [encoder.finish([])];
+}
+
+test("what a read logs while it has its turn within an EXEC that writes happens once", () => {
+  const replica = new Replica();
+  const { machine, effects } = replica;
+  const args = execOf(["set", "a", "1"], ["set", "b", "1"], ["eval", "return redis.call('get', 'b')", "0"]);
+  const entry = replica.entryOf(transactions.grow, args);
+  const replies: string[] = [];
+  const apply = (): unknown =>
+    machine.apply(entry, { reply: (_position, reply) => replies.push(shown(reply)) }, () => true);
+  expect(apply()).toEqual([]);
+  const logs = ["redis.log(redis.LOG_WARNING, 'seen') return 1", "0"].map(latin1Bytes);
+  machine.reads.run(specOf("eval_ro"), slot(7), logs, 0, COMMAND_WORK_BYTES_MAX, 1);
+  machine.reads.commit();
+  while (apply() !== undefined);
+  expect(replies).toEqual(['[OK OK "1"]']);
+  expect(effects.map(({ type }) => type)).toEqual(["log"]);
+});
+
+test("what a write publishes while it has its turn within an EXEC that reads happens once", () => {
+  const replica = new Replica();
+  const { machine, effects } = replica;
+  const parts = new SlicedRead(1);
+  const args = execOf(["get", "a"], ["get", "b"], ["eval_ro", "return 1", "0"]);
+  const read = (): Reply | typeof NOT_RESIDENT =>
+    machine.reads.run(transactions.read, slot(7), args, 0, Number.POSITIVE_INFINITY, 1, parts);
+  expect(read()).toBe(NOT_RESIDENT);
+  const publishes = ["return redis.call('publish', 'news', 'hello')", "0"].map(latin1Bytes);
+  machine.apply(replica.entryOf(specOf("eval"), publishes), { reply: () => undefined });
+  let reply = read();
+  while (reply === NOT_RESIDENT) reply = read();
+  machine.reads.commit();
+  expect(shown(reply)).toBe("[(nil) (nil) 1]");
+  expect(effects.map(({ type }) => type)).toEqual(["publish"]);
+});
+
+test("replicas agree about random numbers and the time, which go on from script to script", () => {
+  const shard = new Shard();
+  const script = "redis.call('append', KEYS[1], math.random(1e9) .. ' ' .. redis.call('time')[1] .. ';')";
+  for (let n = 0; n < 3; n += 1) shard.apply("eval", script, "1", "k");
+  const [one, other] = shard.replicas.map(({ rows }) => latin1(rows.get("k")?.payload as Uint8Array));
+  expect(one).toBe(other);
+  const parts = (one as string).split(";").slice(0, 3);
+  expect(new Set(parts.map((part) => part.split(" ")[0])).size).toBe(3);
+  expect(parts.map((part) => Number(part.split(" ")[1]))).toEqual([2, 3, 4]);
+});
+
+test("a script that EVAL brought is there after a restart", () => {
+  const shard = new Shard();
+  shard.apply("eval", "return 1", "0");
+  for (const replica of shard.replicas) {
+    replica.machine.freeze();
+    replica.machine = replica.open();
+  }
+  expect(shard.apply("evalsha", "e0e1f9fabfc9d4800c877a703b823ac0578ff8db", "0")).toBe("1");
+  expect(shard.apply("evalsha", "e0e1f9fabfc9d4800c877a703b823ac0578ff8dc", "0")).toMatch(/^\(error\) NOSCRIPT/);
+});

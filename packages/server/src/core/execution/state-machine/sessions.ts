@@ -1,0 +1,245 @@
+import {
+  ByteReader,
+  ByteWriter,
+  hashSlotOf,
+  mark,
+  SESSION_IDLE_MS,
+  SESSION_REPLIES_MAX,
+  SESSION_REPLY_BYTES_MAX,
+  SESSIONS_PER_GROUP_MAX,
+  type Slot,
+} from "../../base/index.ts";
+import type { Reply } from "../commands/index.ts";
+import { decodeReply, encodeReply } from "./reply.ts";
+
+/**
+ * The sessions in which nodes forward writes exactly once (Raft thesis, section 6.3). The sender numbers its commands
+ * 1, 2, 3, ..., and the state keeps the replies that the sender may not have seen. A command runs only if it is the
+ * next one of its session. So a retry finds its stored reply, and commands that have overtaken a lost one are refused
+ * (`gap`) and sent again in order.
+ */
+const PREFIX = "session:";
+const FORMAT = 1;
+
+/** The error kinds that tell a sender why a command was not run. */
+export const SESSION_ERROR = {
+  /** The session was never opened here, or was dropped after SESSION_IDLE_MS. */
+  unknown: "SESSIONUNKNOWN",
+  /** An earlier command of the session is missing. The sender must resend from there. */
+  gap: "SESSIONGAP",
+  /** The sender has already acknowledged this command's reply. */
+  acknowledged: "SESSIONACKED",
+  /** The session keeps too many replies. The sender must acknowledge some first. */
+  full: "SESSIONFULL",
+} as const;
+export type SessionErrorKind = (typeof SESSION_ERROR)[keyof typeof SESSION_ERROR];
+
+/**
+ * These limits decide how entries are applied, so they must be the same on all replicas for ever. The simulator lowers
+ * them so that short runs reach them.
+ */
+export interface SessionLimits {
+  readonly sessionsMax: number;
+  readonly idleMs: number;
+  /** The unacknowledged replies that one session may keep. */
+  readonly repliesMax: number;
+}
+
+export const SESSION_LIMITS: SessionLimits = {
+  sessionsMax: SESSIONS_PER_GROUP_MAX,
+  idleMs: SESSION_IDLE_MS,
+  repliesMax: SESSION_REPLIES_MAX,
+};
+
+interface StoredReply {
+  readonly slot: Slot;
+  readonly bytes: Uint8Array;
+}
+
+interface Session {
+  readonly id: number;
+  last: number;
+  ackedBelow: number;
+  usedMs: number;
+  replyBytes: number;
+  /** The replies of the latest commands, in order. Commands are run and acknowledged without gaps. */
+  readonly replies: StoredReply[];
+  dirty: boolean;
+}
+
+const firstKept = ({ last, replies }: Session): number => last + 1 - replies.length;
+
+const refusal = (kind: SessionErrorKind, text: string): Reply => ({ type: "error", kind, text });
+
+export class Sessions {
+  /** The sessions in order of last use, oldest first. */
+  readonly #sessions: Map<number, Session> = new Map();
+  readonly #dropped: number[] = [];
+  readonly #scratch: ByteWriter = new ByteWriter(256);
+  readonly #limits: SessionLimits;
+
+  constructor(limits: SessionLimits = SESSION_LIMITS) {
+    this.#limits = limits;
+  }
+
+  get size(): number {
+    return this.#sessions.size;
+  }
+
+  open(id: number, nowMs: number): void {
+    if (this.#sessions.size >= this.#limits.sessionsMax) this.#drop(this.#oldest());
+    this.#sessions.set(id, {
+      id,
+      last: 0,
+      ackedBelow: 1,
+      usedMs: nowMs,
+      replyBytes: 0,
+      replies: [],
+      dirty: true,
+    });
+  }
+
+  /**
+   * Returns a reply to give without running the command. If it returns undefined, the caller must run the command and
+   * `store` its reply.
+   */
+  admit(id: number, sequence: number, ackedBelow: number, nowMs: number): Reply | undefined {
+    const session = this.#sessions.get(id);
+    if (session === undefined) {
+      mark("session: unknown");
+      return refusal(SESSION_ERROR.unknown, `session ${id} is not open here`);
+    }
+    this.#touch(session, nowMs);
+    this.#acknowledge(session, ackedBelow);
+    if (sequence > session.last + 1) {
+      mark("session: gap");
+      return refusal(SESSION_ERROR.gap, `command ${session.last + 1} of session ${id} is missing`);
+    }
+    if (sequence <= session.last) {
+      const stored = session.replies[sequence - firstKept(session)];
+      mark(stored === undefined ? "session: acknowledged command again" : "session: reply given again");
+      if (stored !== undefined) return decodeReply(new ByteReader(stored.bytes));
+      return refusal(SESSION_ERROR.acknowledged, `command ${sequence} of session ${id} was acknowledged`);
+    }
+    if (session.replies.length >= this.#limits.repliesMax || session.replyBytes >= SESSION_REPLY_BYTES_MAX) {
+      return refusal(SESSION_ERROR.full, `session ${id} keeps ${session.replies.length} replies`);
+    }
+    return undefined;
+  }
+
+  store(id: number, sequence: number, slot: Slot, reply: Reply): void {
+    const session = this.#sessions.get(id) as Session;
+    this.#scratch.reset();
+    encodeReply(this.#scratch, reply);
+    const bytes = this.#scratch.copy();
+    session.last = sequence;
+    session.replies.push({ slot: hashSlotOf(slot), bytes });
+    session.replyBytes += bytes.length;
+    session.dirty = true;
+  }
+
+  /** Drops idle sessions by log time, so that every replica drops the same ones at the same entry. */
+  expire(nowMs: number): void {
+    for (const session of this.#sessions.values()) {
+      if (nowMs - session.usedMs <= this.#limits.idleMs) return;
+      mark("session: idle one dropped");
+      this.#drop(session.id);
+    }
+  }
+
+  load(names: readonly string[], row: (name: string) => Uint8Array | undefined): void {
+    const found: Session[] = [];
+    for (const name of names) {
+      const bytes = row(name);
+      if (bytes !== undefined) found.push(decodeSession(bytes));
+    }
+    found.sort((a, b) => a.usedMs - b.usedMs || a.id - b.id);
+    for (const session of found) this.#sessions.set(session.id, session);
+  }
+
+  static readonly rowPrefix: string = PREFIX;
+
+  /** Writes the rows of the sessions that have changed since the last call. */
+  writeChanges(put: (name: string, bytes: Uint8Array) => void, remove: (name: string) => void): void {
+    for (const id of this.#dropped) remove(PREFIX + id);
+    this.#dropped.length = 0;
+    // The changed sessions are the most recently used ones, but visiting all is simple and bounded.
+    for (const session of this.#sessions.values()) {
+      if (!session.dirty) continue;
+      session.dirty = false;
+      put(PREFIX + session.id, encodeSession(session));
+    }
+  }
+
+  #touch(session: Session, nowMs: number): void {
+    session.dirty = true;
+    // The order among sessions that were used in the same millisecond has no effect.
+    if (session.usedMs === nowMs) return;
+    session.usedMs = nowMs;
+    this.#sessions.delete(session.id);
+    this.#sessions.set(session.id, session);
+  }
+
+  #acknowledge(session: Session, below: number): void {
+    const count = below - firstKept(session);
+    if (count > 0) for (const { bytes } of session.replies.splice(0, count)) session.replyBytes -= bytes.length;
+    if (below > session.ackedBelow) session.ackedBelow = Math.min(below, session.last + 1);
+  }
+
+  /**
+   * Among sessions that were last used in the same millisecond, the lowest id counts as oldest, because a restarted
+   * replica does not know their order.
+   */
+  #oldest(): number {
+    let oldest: Session | undefined;
+    for (const session of this.#sessions.values()) {
+      if (oldest !== undefined && session.usedMs > oldest.usedMs) break;
+      if (oldest === undefined || session.id < oldest.id) oldest = session;
+    }
+    return (oldest as Session).id;
+  }
+
+  #drop(id: number): void {
+    this.#sessions.delete(id);
+    this.#dropped.push(id);
+  }
+}
+
+function encodeSession(session: Session): Uint8Array {
+  const out = new ByteWriter(64 + session.replyBytes + session.replies.length * 16);
+  out.u8(FORMAT);
+  out.u64(session.id);
+  out.u64(session.last);
+  out.u64(session.ackedBelow);
+  out.u64(session.usedMs);
+  out.u32(session.replies.length);
+  for (const [at, stored] of session.replies.entries()) {
+    out.u64(firstKept(session) + at);
+    out.u16(stored.slot);
+    out.block(stored.bytes);
+  }
+  return out.copy();
+}
+
+function decodeSession(bytes: Uint8Array): Session {
+  const input = new ByteReader(bytes);
+  const format = input.u8();
+  if (format !== FORMAT) throw new RangeError(`session row of format ${format}`);
+  const session: Session = {
+    id: input.u64(),
+    last: input.u64(),
+    ackedBelow: input.u64(),
+    usedMs: input.u64(),
+    replyBytes: 0,
+    replies: [],
+    dirty: false,
+  };
+  for (let left = input.u32(); left > 0; left -= 1) {
+    if (input.u64() !== session.last + 1 - left) throw new RangeError("a session row with a gap in its replies");
+    const slot = input.u16() as Slot;
+    const stored = { slot, bytes: input.block().slice() };
+    session.replies.push(stored);
+    session.replyBytes += stored.bytes.length;
+  }
+  return session;
+}

@@ -1,0 +1,99 @@
+import { assert, type Index, LEVEL_NEWEST, type Slot } from "../../base/index.ts";
+import type { RowNeed } from "../../storage/store/index.ts";
+import { type CommandSpec, keysOf, NOT_RESIDENT, type Reply, slotFor, transactions } from "../commands/index.ts";
+import type { ScriptDependencies, ShardScripts } from "../scripting/index.ts";
+import { PLACES } from "./applied.ts";
+import type { Databases } from "./databases.ts";
+import type { ShardState } from "./feature.ts";
+import type { KeyspaceStatistics } from "./keyspace-statistics.ts";
+import type { LevelState } from "./level-state.ts";
+import type { Prefetcher } from "./prefetcher.ts";
+import type { SlicedRead } from "./sliced-transaction.ts";
+import type { Read, StateReader } from "./types.ts";
+
+/** What commands need beyond the state that features see. */
+export interface CommandState extends ShardState {
+  readonly level: LevelState;
+  readonly databases: Databases;
+  readonly scripts: ShardScripts;
+  readonly onScriptEffect: ScriptDependencies["onEffect"] | undefined;
+  readonly statistics: KeyspaceStatistics;
+  readonly prefetcher: Prefetcher;
+}
+
+/** Runs read-only commands on a shard's present state, outside the log. */
+export class ShardReader implements StateReader {
+  stopped = false;
+  readonly #state: CommandState;
+
+  constructor(state: CommandState) {
+    this.#state = state;
+  }
+
+  get missing(): readonly RowNeed[] {
+    return this.#state.context.missing;
+  }
+
+  get undecided(): boolean {
+    return this.#state.context.undecided;
+  }
+
+  warm(reads: readonly Read[], from: number): void {
+    this.#state.prefetcher.warmReads(reads, from);
+  }
+
+  run(
+    spec: CommandSpec,
+    slot: Slot,
+    args: readonly Uint8Array[],
+    clockMs: number,
+    workMax: number,
+    seed: number,
+    parts?: SlicedRead,
+  ): Reply | typeof NOT_RESIDENT {
+    assert(spec.run !== undefined, "a read is a command that runs on a shard");
+    const { applied, context, limits, scripts, databases, level } = this.#state;
+    context.setClock(applied.logTimeMs, Math.max(applied.logTimeMs, clockMs));
+    // A read is not logged, so it follows the newest rules at any level. WATCH is the exception: its reply returns in an entry.
+    context.level = spec === transactions.watch ? level.current : LEVEL_NEWEST;
+    context.seed = seed;
+    context.begin(limits);
+    context.values.isReplyOwn = spec.isReplyOwn === true;
+    const isShort = workMax < limits.workBytesMax;
+    if (isShort) context.shorten(workMax);
+    context.parts = parts;
+    scripts.begin(true);
+    parts?.begin(context, scripts);
+    const reply = spec.run(context, databases.storedSlotOf(slot), args);
+    if (reply !== NOT_RESIDENT) return reply;
+    if (parts?.isStopped === true) parts.end(scripts);
+    this.stopped = parts?.isStopped ?? (isShort && context.valuesLeft >= 0 && !context.charge(0));
+    return this.stopped ? reply : context.outcomeOfAbort();
+  }
+
+  commit(): void {
+    const { statistics, context, scripts, onScriptEffect } = this.#state;
+    statistics.hits += context.found;
+    statistics.misses += context.missed;
+    if (scripts.ran) for (const effect of scripts.effects) onScriptEffect?.(effect);
+  }
+
+  changedSince(spec: CommandSpec, slot: Slot, args: readonly Uint8Array[], since: number): boolean {
+    const { space, databases, applied } = this.#state;
+    if (spec.hidesKeys === true || databases.swappedAt >= since) return true;
+    // The check below looks for all keys in one database.
+    for (const one of spec.commandsIn?.(args) ?? []) {
+      if (one.spec.hidesKeys === true || one.database !== undefined) return true;
+    }
+    const stored = databases.storedSlotOf(slot);
+    return keysOf(spec, args).some((key) => {
+      const row = space.head(slotFor(stored, key), key);
+      // A missing key may have been deleted since then, and a key with a TTL may have expired.
+      return !row || row.expiresAtMs !== 0 || isLater(row.version, since, applied.index);
+    });
+  }
+}
+
+/** At level 1 a version is the entry's index alone. A later version that could be such an index counts as changed, which is cheap. */
+const isLater = (version: number, since: number, applied: Index): boolean =>
+  version >= since || (version * PLACES >= since - (since % PLACES) && version <= applied);

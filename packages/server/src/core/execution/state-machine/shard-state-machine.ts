@@ -1,0 +1,272 @@
+import { type Index, LEVEL_1, type Level, SherdError } from "../../base/index.ts";
+import type { Env } from "../../env/index.ts";
+import type { Entry } from "../../raft/index.ts";
+import type { FoundKey, Keyspace, RowNeed } from "../../storage/store/index.ts";
+import { type CommandSpec, NOT_RESIDENT, type Reply } from "../commands/index.ts";
+import { type ScriptDependencies, ScriptTexts, ShardScripts } from "../scripting/index.ts";
+import { AppliedState, PLACES } from "./applied.ts";
+import { CommandRunner, type RunnableSpec } from "./command-runner.ts";
+import { KeyCounts } from "./counts.ts";
+import { Databases } from "./databases.ts";
+import { type CommandView, EntryDecoder } from "./entry.ts";
+import type { CommandGuard, JobReplica, JobServices, LeaderJob, OperationHandler, ShardFeature } from "./feature.ts";
+import { databaseFeature } from "./features/databases.ts";
+import { expiryFeature } from "./features/expiry.ts";
+import { formatLevelFeature } from "./features/format-level.ts";
+import { pageGcFeature } from "./features/page-gc.ts";
+import { SessionFeature } from "./features/sessions.ts";
+import { byOpcode } from "./internal-commands.ts";
+import type { KeyWatch } from "./key-watch.ts";
+import { KeyspaceStatistics } from "./keyspace-statistics.ts";
+import { LevelState } from "./level-state.ts";
+import { APPLY_CLOCK_CHECK_BYTES, APPLY_COMMAND_BYTES, WARMED_FROM_KEYS } from "./limits.ts";
+import { Prefetcher } from "./prefetcher.ts";
+import { COMMAND_LIMITS, RowContext } from "./row-context.ts";
+import { ShardKeyspace } from "./shard-keyspace.ts";
+import { type CommandState, ShardReader } from "./shard-reader.ts";
+import type { KeyspaceView, ReplySink, ShardLimits, StateMachine, StateReader } from "./types.ts";
+
+const NO_ROWS: readonly RowNeed[] = [];
+const NO_ENTRY = 0 as Index;
+
+type CommandOf = (opcode: number) => CommandSpec | undefined;
+
+interface Features {
+  readonly all: readonly ShardFeature[];
+  readonly sessions: SessionFeature;
+  readonly operationOf: (opcode: number) => OperationHandler | undefined;
+}
+
+/** The list of a shard's features. It does not compile unless every operation in `ShardOpcode` has a handler. */
+function featuresOf(state: CommandState, texts: ScriptTexts, limits: ShardLimits): Features {
+  const sessions = new SessionFeature(state, state.level, limits);
+  const level = formatLevelFeature(state, state.level);
+  const databases = databaseFeature(state, state.databases);
+  const expiry = expiryFeature(state);
+  const pageGc = pageGcFeature(state);
+  const scripts: ShardFeature = { operations: {}, save: ({ put, remove }) => texts.writeChanges(put, remove) };
+  return {
+    all: [sessions, level, databases, expiry, pageGc, scripts],
+    sessions,
+    operationOf: byOpcode({
+      ...sessions.operations,
+      ...level.operations,
+      ...databases.operations,
+      ...expiry.operations,
+      ...pageGc.operations,
+    }),
+  };
+}
+
+/** The state machine of a shard. This class is the apply loop: it hands each command of an entry to a feature or to `CommandRunner`. */
+export class ShardStateMachine implements StateMachine {
+  readonly applied: AppliedState;
+  readonly keyspace: KeyspaceView;
+  readonly reads: StateReader;
+  keysNeeded: number | undefined;
+  readonly #state: CommandState;
+  readonly #commands: CommandOf;
+  readonly #features: Features;
+  readonly #guards: readonly CommandGuard[];
+  readonly #runner: CommandRunner;
+  readonly #lookBytes: number;
+  /** Holds the next command of the open entry. */
+  readonly #decoder: EntryDecoder = new EntryDecoder();
+  /** The entry that has been partly applied. */
+  #open: Index = NO_ENTRY;
+  #hasNextCommand = false;
+
+  /** Loads the state from the system rows. `statistics` is shared by all shards of a node. Without `site`, no scripts run. */
+  constructor(
+    env: Env,
+    space: Keyspace,
+    commands: CommandOf,
+    statistics: KeyspaceStatistics = new KeyspaceStatistics(),
+    limits: ShardLimits = {},
+    dependencies?: ScriptDependencies,
+  ) {
+    const row = (name: string): Uint8Array | undefined => space.system(name);
+    const [counts, databases, texts] = [new KeyCounts(), new Databases(), new ScriptTexts()];
+    counts.load(space.systemNames(""), row);
+    databases.load(row(Databases.row));
+    texts.load(space.systemNames(ScriptTexts.rowPrefix), row);
+    const scripts = new ShardScripts(dependencies, texts);
+    const warmedFromKeys = limits.warmedFromKeys ?? WARMED_FROM_KEYS;
+    this.applied = AppliedState.read(row);
+    this.#state = {
+      space,
+      applied: this.applied,
+      level: LevelState.read(row, `shard ${space.group}`),
+      counts,
+      databases,
+      context: new RowContext(env, space, counts, databases, scripts),
+      limits: limits.command ?? COMMAND_LIMITS,
+      scripts,
+      onScriptEffect: dependencies?.onEffect,
+      statistics,
+      prefetcher: new Prefetcher(env, space, commands, databases, () => counts.total >= warmedFromKeys),
+    };
+    this.#commands = commands;
+    this.#lookBytes = limits.lookBytes ?? APPLY_CLOCK_CHECK_BYTES;
+    this.#features = featuresOf(this.#state, texts, limits);
+    this.#guards = this.#features.all.flatMap(({ guard }) => guard ?? []);
+    this.#runner = new CommandRunner(this.#state, this.#lookBytes);
+    this.keyspace = new ShardKeyspace(space, counts, databases);
+    this.reads = new ShardReader(this.#state);
+  }
+
+  get level(): Level {
+    return this.#state.level.current;
+  }
+
+  /** The number of open sessions. */
+  get sessions(): number {
+    return this.#features.sessions.size;
+  }
+
+  /** Pages are waiting for garbage collection. */
+  get hasUnlinkedPages(): boolean {
+    return this.#state.context.values.hasUnlinkedPages;
+  }
+
+  get hasRows(): boolean {
+    return this.keyspace.keys > 0 || this.hasUnlinkedPages;
+  }
+
+  watchKeys(watch: KeyWatch | undefined): void {
+    this.#state.context.watch = watch;
+  }
+
+  leaderJobs(node: JobServices, replica: JobReplica): readonly LeaderJob[] {
+    return this.#features.all.flatMap((feature) => feature.leaderJobs?.(node, replica) ?? []);
+  }
+
+  ahead(entry: Entry): RowNeed[] {
+    return this.#state.prefetcher.rowsOf(entry.data, this.#where(entry));
+  }
+
+  takeKeys(database: number, keys: readonly FoundKey[]): void {
+    this.keysNeeded = undefined;
+    this.#state.context.keyLists.set(database, keys);
+  }
+
+  apply(entry: Entry, replies: ReplySink | undefined, pause?: () => boolean): readonly RowNeed[] | undefined {
+    const { applied, context } = this.#state;
+    if (this.#open !== entry.index) this.#openEntry(entry);
+    this.#runner.isProposer = replies !== undefined;
+    this.#runner.transactions.pause = pause;
+    const nowMs = Math.max(applied.logTimeMs, this.#decoder.logTimeMs);
+    // Reads share the context, so it is set up again each time the entry continues.
+    context.setClock(nowMs, nowMs);
+    context.level = this.level;
+    if (context.level === LEVEL_1) {
+      this.#runner.level1.look(entry.data, this.#where(entry), (opcode) => this.#specOf(opcode, entry));
+      if (context.missing.length > 0) return context.missing;
+    }
+    for (const feature of this.#features.all) feature.beginEntry?.(nowMs);
+    const missing = this.#applyCommands(entry, nowMs, replies, pause);
+    this.#countExpired(replies);
+    if (missing !== undefined) return missing;
+    this.#open = NO_ENTRY;
+    applied.logTimeMs = nowMs;
+    applied.advance(entry.index, entry.term);
+    for (const feature of this.#features.all) feature.endEntry?.();
+    return undefined;
+  }
+
+  /** Skips the commands that were applied before a restart or a snapshot. */
+  #openEntry(entry: Entry): void {
+    const decoder = this.#decoder;
+    decoder.open(entry.data, this.#where(entry));
+    for (let left = this.applied.done; left > 0; left -= 1) decoder.next();
+    this.#hasNextCommand = decoder.next();
+    this.#open = entry.index;
+  }
+
+  /** Returns what `apply` does. */
+  #applyCommands(
+    entry: Entry,
+    nowMs: number,
+    replies: ReplySink | undefined,
+    pause?: () => boolean,
+  ): readonly RowNeed[] | undefined {
+    const { applied, context, prefetcher } = this.#state;
+    const decoder = this.#decoder;
+    const runner = this.#runner;
+    for (let warmed = 0; this.#hasNextCommand; warmed -= 1) {
+      if (warmed <= 0) warmed = prefetcher.warmFollowing(decoder);
+      const reply = this.#runGuarded(decoder.command, entry);
+      if (reply === NOT_RESIDENT) {
+        if (runner.transactions.isWithin) return NO_ROWS;
+        this.keysNeeded = context.keysNeeded;
+        return prefetcher.addFollowing(decoder, context.missing);
+      }
+      if (context.keyLists.size > 0) context.keyLists.clear();
+      if (replies !== undefined) replies.reply(applied.done, reply);
+      applied.commandDone(nowMs);
+      if (context.watch?.isHit === true) this.#wakeBlockedClients(context.watch, decoder.command, replies);
+      this.#hasNextCommand = decoder.next();
+      if (runner.workBytes < this.#lookBytes || !this.#hasNextCommand) continue;
+      runner.workBytes = 0;
+      if (context.level !== LEVEL_1 && pause?.() === true) return NO_ROWS;
+    }
+    return undefined;
+  }
+
+  #runGuarded(command: CommandView, entry: Entry): Reply | typeof NOT_RESIDENT {
+    const guards = this.#guards;
+    let passed = 0;
+    let reply: Reply | typeof NOT_RESIDENT | undefined;
+    for (; passed < guards.length; passed += 1) {
+      reply = (guards[passed] as CommandGuard).before(command);
+      if (reply !== undefined) break;
+    }
+    reply ??= this.#run(command, entry);
+    if (reply === NOT_RESIDENT) return reply;
+    for (passed -= 1; passed >= 0; passed -= 1) (guards[passed] as CommandGuard).after(command, reply);
+    return reply;
+  }
+
+  #run(command: CommandView, entry: Entry): Reply | typeof NOT_RESIDENT {
+    const position = this.applied.done;
+    this.#runner.workBytes += APPLY_COMMAND_BYTES;
+    const operation = this.#features.operationOf(command.opcode);
+    if (operation !== undefined) return operation(command, entry.index * PLACES + position);
+    return this.#runner.run(this.#specOf(command.opcode, entry), command, entry.index, position);
+  }
+
+  /** The watch may run reads, which change the shared context, so the context is restored afterwards. */
+  #wakeBlockedClients(watch: KeyWatch, { opcode }: CommandView, replies: ReplySink | undefined): void {
+    const { context } = this.#state;
+    const { nowMs, level } = context;
+    this.#countExpired(replies);
+    watch.look(this.#commands(opcode)?.blocks !== undefined);
+    context.setClock(nowMs, nowMs);
+    context.level = level;
+  }
+
+  /** Only the proposer counts, so that each expired key is counted once in the cluster. */
+  #countExpired(replies: ReplySink | undefined): void {
+    if (replies !== undefined) this.#state.statistics.expired += this.#state.context.expiredRemoved;
+  }
+
+  freeze(): void {
+    const { space, counts } = this.#state;
+    const put = (name: string, bytes: Uint8Array): void => space.putSystem(name, bytes);
+    const rows = { put, remove: (name: string): void => space.deleteSystem(name) };
+    this.applied.write(put);
+    counts.writeChanges(put);
+    for (const feature of this.#features.all) feature.save?.(rows);
+  }
+
+  /** An unknown command stops the replica. Skipping it would make this replica differ from those that know it. */
+  #specOf(opcode: number, entry: Entry): RunnableSpec {
+    const spec = this.#commands(opcode);
+    if (spec?.run !== undefined) return spec as RunnableSpec;
+    throw new SherdError("SHERD_ENTRY_UNREADABLE", `${this.#where(entry)}: unknown command ${opcode}.`);
+  }
+
+  #where(entry: Entry): string {
+    return `shard ${this.#state.space.group}, index ${entry.index}`;
+  }
+}

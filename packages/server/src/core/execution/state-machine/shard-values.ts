@@ -1,0 +1,378 @@
+import {
+  assert,
+  ByteReader,
+  ByteWriter,
+  bytesEqual,
+  databaseOf,
+  inDatabase,
+  LEVEL_3,
+  type Level,
+  putU32BigEndian,
+  type Slot,
+  slot as toSlot,
+} from "../../base/index.ts";
+import { CLAIM_PAGE, type PageEdit, pagesBelow, type UnlinkedPage } from "../../storage/btree/index.ts";
+import type { Keyspace, RowNeed } from "../../storage/store/index.ts";
+import type { CollectionPages } from "../commands/index.ts";
+import { RecentPages } from "./recent-pages.ts";
+
+/** The system row with the id counter, the hash seeds and the bounds of the garbage collection queues. */
+const ROW = "values";
+/** The system row with the first value id that was given out at level 3. */
+const EXCLUSIVE_IDS_ROW = "exclusive-ids";
+/** An item of a garbage collection queue is named by its number. The name of a page has 10 bytes. */
+const ITEM_NAME_BYTES = 8;
+/** One garbage collection step reads at most this many pages. */
+const GC_STEP_READS_MAX = 512;
+/** A step reads no further page once it has found this many to delete. One page has up to 454 children. */
+const GC_STEP_PAGES_MAX = 4_096;
+
+/** The number of the queue's first item, and the number that the next item gets. */
+interface GcQueue {
+  readonly first: number;
+  readonly next: number;
+}
+
+const NO_SLOT = toSlot(0);
+
+/** Charges a command for the pages that it reads, and records those that are missing. */
+export interface PageBudget {
+  /** Charges for reading a page. Returns false if the command has exceeded its limits. */
+  takePage(name: Uint8Array, bytes: number): boolean;
+  missPage(need: RowNeed): void;
+  /** A value names a page that does not exist. The command must end without effect. */
+  failOnLostPage(): void;
+  readonly level: Level;
+  readonly latin1: (bytes: Uint8Array) => string;
+  /** The seed of the command's random numbers. */
+  readonly seed: number;
+}
+
+/**
+ * Stores the B+tree pages of collections as rows. It also owns the counter of value ids and the queues of unlinked
+ * pages. All of this is replicated state, so a replica that installs a snapshot continues the garbage collection.
+ */
+export class ShardValues implements CollectionPages {
+  readonly #space: Keyspace;
+  readonly #budget: PageBudget;
+  readonly #name: Uint8Array = new Uint8Array(10);
+  readonly #recent: RecentPages = new RecentPages();
+  /**
+   * The running command's reply holds no references into pages, so the pages that it reads may later be changed in
+   * place.
+   */
+  isReplyOwn = false;
+  #nextValue = 1;
+  /** The next id for the running command. Ids are consumed only when the command stores something under them. */
+  #taken = 1;
+  /** Each database has its own queue, which FLUSHDB drops with the database. */
+  readonly #queues: Map<number, GcQueue> = new Map();
+  #seeds: readonly [number, number] = [0, 0];
+  #draws = 0;
+  #isDirty = false;
+  /** Level 2 may have given a lower id to two values, and one may have overwritten or deleted the other's pages. */
+  #firstExclusiveId: number = Number.POSITIVE_INFINITY;
+  #isFirstExclusiveIdDirty = false;
+
+  constructor(space: Keyspace, budget: PageBudget) {
+    this.#space = space;
+    this.#budget = budget;
+    const exclusive = space.system(EXCLUSIVE_IDS_ROW);
+    if (exclusive !== undefined) this.#firstExclusiveId = new ByteReader(exclusive).u64();
+    const row = space.system(ROW);
+    if (row === undefined) return;
+    const input = new ByteReader(row);
+    this.#nextValue = input.u64();
+    this.#seeds = [input.u32(), input.u32()];
+    while (input.remaining > 0) this.#queues.set(input.u16(), { first: input.u64(), next: input.u64() });
+  }
+
+  get seeds(): readonly [number, number] {
+    return this.#seeds;
+  }
+
+  /** Call this only while the shard has no collection, because the seeds decide the order of their elements. */
+  setSeeds(bytes: Uint8Array): void {
+    const input = new ByteReader(bytes);
+    this.#seeds = [input.u32(), input.u32()];
+    this.#isDirty = true;
+  }
+
+  /** The shard has reached level 3. */
+  beginExclusiveIds(): void {
+    this.#firstExclusiveId = this.#nextValue;
+    this.#isFirstExclusiveIdDirty = true;
+  }
+
+  /** Records that a page or a head row with this id is stored, so that `newValue` never returns the id again. */
+  consumeId(value: number): void {
+    if (value < this.#nextValue) return;
+    this.#nextValue = value + 1;
+    this.#isDirty = true;
+  }
+
+  /** Unlinked pages are waiting for garbage collection. */
+  get hasUnlinkedPages(): boolean {
+    return this.#queues.size > 0;
+  }
+
+  /** Resets the per-command state for the first or a repeated run of a command. */
+  begin(): void {
+    this.isReplyOwn = false;
+    this.#recent.forget();
+    this.#draws = 0;
+    this.#taken = this.#nextValue;
+  }
+
+  /** How many random numbers and ids the command has drawn. A suspended transaction continues from there. */
+  get numbersTaken(): readonly [number, number] {
+    return [this.#draws, this.#taken];
+  }
+
+  set numbersTaken([draws, taken]: readonly [number, number]) {
+    this.#draws = draws;
+    this.#taken = taken;
+  }
+
+  random(): number {
+    this.#draws += 1;
+    let word = (this.#budget.seed + Math.imul(this.#draws, 0x6d2b_79f5)) | 0;
+    word = Math.imul(word ^ (word >>> 15), 1 | word);
+    word = (word + Math.imul(word ^ (word >>> 7), 61 | word)) ^ word;
+    return ((word ^ (word >>> 14)) >>> 0) / 2 ** 32;
+  }
+
+  newValue(): number {
+    this.#taken += 1;
+    return this.#taken - 1;
+  }
+
+  page(slot: Slot, value: number, page: number): Uint8Array | undefined {
+    const name = this.#pageName(value, page);
+    const recent = this.#recent.read(this.#cacheSlot(slot), value, page);
+    // Every read is charged, so that the cost of a command does not depend on this cache.
+    if (recent !== undefined) return this.#budget.takePage(name, recent.length) ? recent : undefined;
+    const bytes = this.#read(slot, name);
+    if (bytes === null) {
+      this.failOnLostPage(value);
+      return undefined;
+    }
+    if (bytes !== undefined) this.#recent.add(this.#cacheSlot(slot), value, page, this.#space.lastAddress, bytes);
+    return bytes;
+  }
+
+  hasPage(slot: Slot, value: number, page: number): boolean | undefined {
+    const bytes = this.#find(slot, this.#pageName(value, page), false);
+    return bytes === undefined ? undefined : bytes !== null;
+  }
+
+  failOnLostPage(value: number): void {
+    this.#assertMayBeLost(value);
+    this.#budget.failOnLostPage();
+  }
+
+  /**
+   * Whether the running command has claimed the legacy id for the key. A claim page that it has written is in memory. An older one
+   * names another key, because a key loses its legacy id with its claim. So the result does not depend on the cache.
+   */
+  isClaimedBy(slot: Slot, value: number, key: Uint8Array): boolean {
+    const claim = this.#space.page(slot, this.#pageName(value, CLAIM_PAGE), false);
+    return claim !== undefined && claim !== null && bytesEqual(claim.subarray(1), key);
+  }
+
+  /** Level 2 takes values with the same id for one value, even in different slots. */
+  #cacheSlot(slot: Slot): number {
+    return this.#budget.level >= LEVEL_3 ? slot : 0;
+  }
+
+  /** A page that is lost in any other way is lost on this replica alone, which must not go on with a different result. */
+  #assertMayBeLost(value: number): void {
+    assert(value < this.#firstExclusiveId, "every page exists that a value or another page names");
+  }
+
+  #read(slot: Slot, name: Uint8Array): Uint8Array | null | undefined {
+    const bytes = this.#find(slot, name, !this.isReplyOwn);
+    return !bytes || this.#budget.takePage(name, bytes.length) ? bytes : undefined;
+  }
+
+  #find(slot: Slot, name: Uint8Array, isShown: boolean): Uint8Array | null | undefined {
+    const bytes = this.#space.page(slot, name, isShown);
+    if (bytes === undefined) this.#budget.missPage({ slot, key: this.#budget.latin1(name), isPage: true });
+    return bytes;
+  }
+
+  putPage(slot: Slot, value: number, page: number, bytes: Uint8Array | null): void {
+    this.#recent.forget();
+    this.#space.putPage(slot, this.#pageName(value, page), bytes);
+    this.consumeId(value);
+  }
+
+  editPage(slot: Slot, value: number, edit: PageEdit): void {
+    const name = this.#pageName(value, edit.number);
+    const place = this.#recent.placeToChange(this.#cacheSlot(slot), value, edit.number);
+    const room = this.#space.editInPlace(slot, name, edit.after, undefined, place);
+    if (room !== undefined) return edit.applyInPlace(room);
+    const page = this.#space.page(slot, name, false);
+    assert(page !== undefined && page !== null, "who changes a page has seen it");
+    this.#space.putPage(slot, name, edit.applyToCopy(page));
+  }
+
+  unlink(slot: Slot, value: number, pages: readonly UnlinkedPage[]): void {
+    if (pages.length === 0) return;
+    const database = databaseOf(slot);
+    const { first, next } = this.#queues.get(database) ?? { first: 0, next: 0 };
+    this.#space.putPage(inDatabase(database, NO_SLOT), itemName(next), encodeCut({ slot, value, pages }));
+    this.#setQueue(database, { first, next: next + 1 });
+  }
+
+  #setQueue(database: number, queue: GcQueue): void {
+    if (queue.first < queue.next) this.#queues.set(database, queue);
+    else this.#queues.delete(database);
+    this.#isDirty = true;
+  }
+
+  /** Runs one garbage collection step. Returns false, without effect, if a page is not in memory. */
+  collectSome(): boolean {
+    for (const [database, queue] of this.#queues) return this.#clearItems(database, queue);
+    return true;
+  }
+
+  /**
+   * Works through the queue until the step's limit is reached. The last item stays in the queue if pages of it are
+   * left.
+   */
+  #clearItems(database: number, { first, next }: GcQueue): boolean {
+    const at = inDatabase(database, NO_SLOT);
+    const done: Cleared[] = [];
+    const work: GcWork = { reads: 0, pages: 0, isMissing: false };
+    for (let number = first; number < next && !isEnough(work); number += 1) {
+      const item = this.#read(at, itemName(number));
+      assert(item !== null, "the queue of cut pages has no gaps");
+      work.reads += 1;
+      if (item === undefined) work.isMissing = true;
+      else done.push(this.#clearing(decodeCut(item), work));
+    }
+    if (work.isMissing) return false;
+    for (const [index, { cut, gone }] of done.entries()) {
+      for (const page of gone) this.putPage(cut.slot, cut.value, page, null);
+      this.#space.putPage(at, itemName(first + index), cut.pages.length === 0 ? null : encodeCut(cut));
+    }
+    const isLeft = done.at(-1)?.cut.pages.length !== 0;
+    this.#setQueue(database, { first: first + done.length - (isLeft ? 1 : 0), next });
+    return true;
+  }
+
+  #clearing({ slot, value, pages }: Cut, work: GcWork): Cleared {
+    const left = [...pages];
+    const gone: number[] = [];
+    while (left.length > 0) {
+      const { page, hasMore, hasOverflowPages } = left.at(-1) as UnlinkedPage;
+      if (hasMore && isEnough(work)) break;
+      left.pop();
+      gone.push(page);
+      work.pages += 1;
+      if (!hasMore) continue;
+      work.reads += 1;
+      const bytes = this.#read(slot, this.#pageName(value, page));
+      if (bytes === undefined) work.isMissing = true;
+      else if (bytes === null) this.#assertMayBeLost(value);
+      else left.push(...pagesBelow(bytes, hasOverflowPages));
+    }
+    return { cut: { slot, value, pages: left }, gone };
+  }
+
+  /** Drops the queue of a flushed database, or of all databases. */
+  clear(database?: number): void {
+    // A shard at level 1 must not get this system row.
+    if (!this.hasUnlinkedPages) return;
+    if (database === undefined) this.#queues.clear();
+    else this.#queues.delete(database);
+    this.#isDirty = true;
+  }
+
+  writeChanges(put: (name: string, bytes: Uint8Array) => void): void {
+    if (this.#isFirstExclusiveIdDirty) {
+      this.#isFirstExclusiveIdDirty = false;
+      const id = new ByteWriter(8);
+      id.u64(this.#firstExclusiveId);
+      put(EXCLUSIVE_IDS_ROW, id.copy());
+    }
+    if (!this.#isDirty) return;
+    this.#isDirty = false;
+    const out = new ByteWriter(64);
+    out.u64(this.#nextValue);
+    for (const seed of this.#seeds) out.u32(seed);
+    for (const [database, { first, next }] of this.#queues) {
+      out.u16(database);
+      out.u64(first);
+      out.u64(next);
+    }
+    put(ROW, out.copy());
+  }
+
+  /** The name is the u48 id and the u32 page number, big-endian, so that the pages of a value are stored together. */
+  #pageName(value: number, page: number): Uint8Array {
+    const name = this.#name;
+    const high = Math.floor(value / 2 ** 32);
+    name[0] = high >>> 8;
+    name[1] = high;
+    putU32BigEndian(name, 2, value >>> 0);
+    putU32BigEndian(name, 6, page);
+    return name;
+  }
+}
+
+function itemName(number: number): Uint8Array {
+  const name = new Uint8Array(ITEM_NAME_BYTES);
+  putU32BigEndian(name, 0, Math.floor(number / 2 ** 32));
+  putU32BigEndian(name, 4, number % 2 ** 32);
+  return name;
+}
+
+interface Cut {
+  readonly slot: Slot;
+  readonly value: number;
+  readonly pages: readonly UnlinkedPage[];
+}
+
+/** What remains of a queue item after a step, and the pages that the step deletes. */
+interface Cleared {
+  readonly cut: Cut;
+  readonly gone: readonly number[];
+}
+
+interface GcWork {
+  reads: number;
+  pages: number;
+  isMissing: boolean;
+}
+
+const isEnough = ({ reads, pages }: GcWork): boolean => reads >= GC_STEP_READS_MAX || pages >= GC_STEP_PAGES_MAX;
+
+const HAS_MORE = 1;
+const HAS_OVERFLOW_PAGES = 2;
+
+/** The format is u32 slot · u64 value id · (u32 page · u8 flags) for each page. */
+function encodeCut({ slot, value, pages }: Cut): Uint8Array {
+  const out = new ByteWriter(12 + pages.length * 5);
+  out.u32(slot);
+  out.u64(value);
+  for (const { page, hasMore, hasOverflowPages } of pages) {
+    out.u32(page);
+    out.u8((hasMore ? HAS_MORE : 0) | (hasOverflowPages ? HAS_OVERFLOW_PAGES : 0));
+  }
+  return out.copy();
+}
+
+function decodeCut(bytes: Uint8Array): Cut {
+  const input = new ByteReader(bytes);
+  const slot = input.u32() as Slot;
+  const value = input.u64();
+  const pages: UnlinkedPage[] = [];
+  while (input.remaining > 0) {
+    const page = input.u32();
+    const flags = input.u8();
+    pages.push({ page, hasMore: (flags & HAS_MORE) !== 0, hasOverflowPages: (flags & HAS_OVERFLOW_PAGES) !== 0 });
+  }
+  return { slot, value, pages };
+}

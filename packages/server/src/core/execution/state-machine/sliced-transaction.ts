@@ -1,0 +1,167 @@
+import { mark, type Slot } from "../../base/index.ts";
+import type { RowNeed } from "../../storage/store/index.ts";
+import type {
+  CollectionPages,
+  CommandContext,
+  CommandSpec,
+  NOT_RESIDENT,
+  Reply,
+  RowChange,
+  TransactionProgress,
+  TransactionSlices,
+} from "../commands/index.ts";
+import type { ScriptProgress, ShardScripts } from "../scripting/index.ts";
+
+/** What a command has used of its limits, and which rows it has missed. */
+export interface Usage {
+  undecided: boolean;
+  found: number;
+  missed: number;
+  missing: RowNeed[];
+  keysNeeded: number | undefined;
+  rowsLeft: number;
+  valuesLeft: number;
+  workLeft: number;
+  large: Set<string>;
+}
+
+/** The context of a command that can be suspended between time slices. */
+export interface SlicedContext extends Omit<CommandContext, "workLeft">, Usage {
+  readonly values: CollectionPages & { numbersTaken: readonly [number, number] };
+  parts: SlicedTransaction | undefined;
+  /** Whether everything needed to write these rows is in memory. Missing rows are recorded for fetching. */
+  holds(changes: Iterable<RowChange>): boolean;
+}
+
+/**
+ * A transaction that runs in several time slices, with other work in between. It writes nothing before its last slice.
+ * It is atomic only if nothing that it reads changes between the slices, and its owner must make sure of that.
+ */
+export abstract class SlicedTransaction implements TransactionSlices {
+  progress: TransactionProgress | undefined;
+  /** The last time slice ended before the transaction did. */
+  isStopped = false;
+  protected context: SlicedContext | undefined;
+  #taken: Usage | undefined;
+  #numbersTaken: readonly [number, number] = [0, 0];
+  #scripts: ScriptProgress | undefined;
+
+  /** Begins the next time slice and restores what the earlier ones have used. */
+  begin(context: SlicedContext, scripts: ShardScripts): void {
+    this.context = context;
+    this.isStopped = false;
+    if (this.#taken !== undefined) {
+      Object.assign(context, this.#taken);
+      context.values.numbersTaken = this.#numbersTaken;
+      scripts.resume(this.#scripts as ScriptProgress);
+    }
+    this.turn(context.workLeft);
+  }
+
+  /** Suspends the transaction. The context gets new lists, because other commands use it before the next slice. */
+  end(scripts: ShardScripts): void {
+    const context = this.context as SlicedContext;
+    const { undecided, found, missed, missing, keysNeeded, rowsLeft, valuesLeft, workLeft, large } = context;
+    this.#taken = { undecided, found, missed, missing, keysNeeded, rowsLeft, valuesLeft, workLeft, large };
+    context.missing = [];
+    context.large = new Set();
+    this.#numbersTaken = context.values.numbersTaken;
+    this.#scripts = scripts.pause();
+  }
+
+  stop(workLeft: number): boolean {
+    this.isStopped = this.isOver(workLeft);
+    return this.isStopped;
+  }
+
+  /** Rows that were in memory in earlier slices may have been evicted since. */
+  mayChange(changes: Iterable<RowChange>): boolean {
+    return this.#taken === undefined || (this.context as SlicedContext).holds(changes);
+  }
+
+  protected abstract turn(workLeft: number): void;
+  protected abstract isOver(workLeft: number): boolean;
+}
+
+/** A read-only transaction. Each of its time slices ends after a fixed amount of charged work. */
+export class SlicedRead extends SlicedTransaction {
+  readonly #iterationBytes: number;
+  #workLeftMin = 0;
+
+  constructor(iterationBytes: number) {
+    super();
+    this.#iterationBytes = iterationBytes;
+  }
+
+  protected turn(workLeft: number): void {
+    this.#workLeftMin = workLeft - this.#iterationBytes;
+  }
+
+  protected isOver(workLeft: number): boolean {
+    return workLeft <= this.#workLeftMin;
+  }
+}
+
+/**
+ * A transaction that writes. `pause` is called after every `lookBytes` of work and ends the time slice. Each replica
+ * pauses at other points, so the result must not depend on them.
+ */
+class SlicedWrite extends SlicedTransaction {
+  readonly #lookBytes: number;
+  readonly #pause: () => boolean;
+  #lookBelow = 0;
+
+  constructor(lookBytes: number, pause: () => boolean) {
+    super();
+    this.#lookBytes = lookBytes;
+    this.#pause = pause;
+  }
+
+  protected turn(workLeft: number): void {
+    this.#lookBelow = workLeft - this.#lookBytes;
+  }
+
+  /** Every slice does some work before it can end. Otherwise the transaction might never finish. */
+  protected isOver(workLeft: number): boolean {
+    if (workLeft >= this.#lookBelow) return false;
+    this.#lookBelow = workLeft - this.#lookBytes;
+    return this.#pause();
+  }
+}
+
+/** Runs the transactions of entries in time slices. */
+export class TransactionSlicer {
+  /** Returns whether the time slice is over. Without this function a transaction runs in one piece. */
+  pause: (() => boolean) | undefined;
+  readonly #context: SlicedContext;
+  readonly #scripts: ShardScripts;
+  readonly #lookBytes: number;
+  /** The suspended transaction, if there is one. */
+  #parts: SlicedWrite | undefined;
+
+  constructor(context: SlicedContext, scripts: ShardScripts, lookBytes: number) {
+    this.#context = context;
+    this.#scripts = scripts;
+    this.#lookBytes = lookBytes;
+  }
+
+  /** The last transaction is suspended. It continues when it is run again. */
+  get isWithin(): boolean {
+    return this.#parts !== undefined;
+  }
+
+  run(run: NonNullable<CommandSpec["run"]>, slot: Slot, args: readonly Uint8Array[]): Reply | typeof NOT_RESIDENT {
+    const context = this.#context;
+    if (this.pause === undefined) return run(context, slot, args);
+    const parts = this.#parts ?? new SlicedWrite(this.#lookBytes, this.pause);
+    this.#parts = undefined;
+    context.parts = parts;
+    parts.begin(context, this.#scripts);
+    const reply = run(context, slot, args);
+    if (!parts.isStopped) return reply;
+    mark("machine: others have their turn within a transaction");
+    parts.end(this.#scripts);
+    this.#parts = parts;
+    return reply;
+  }
+}

@@ -1,0 +1,21 @@
+import type { Entry } from "../../../raft/index.ts";
+import type { Keyspace, Pins, RowNeed } from "../../../storage/store/index.ts";
+import type { ReplySink, StateMachine } from "../types.ts";
+
+/** As a replica does: what the next command misses is fetched and kept until the entry is in the state. */
+export function applyEntry(
+  machine: StateMachine,
+  space: Keyspace,
+  entry: Entry,
+  replies: ReplySink | undefined,
+  fetch: (rows: readonly RowNeed[]) => Pins,
+): void {
+  const pins: Pins[] = [];
+  for (;;) {
+    const missing = machine.apply(entry, replies);
+    space.applied(machine.applied.index);
+    if (missing === undefined) break;
+    pins.push(fetch(missing));
+  }
+  for (const each of pins) each.release();
+}

@@ -1,0 +1,253 @@
+import { expect } from "vitest";
+import { groupId, index, LEVEL_NEWEST, latin1Bytes, replicaId, type Slot, slot } from "../../../base/index.ts";
+import type { RangeResult } from "../../../env/index.ts";
+import { BOOTSTRAP, type Entry, EntryKind } from "../../../raft/index.ts";
+import type { Keyspace, Pins, Stage } from "../../../storage/store/index.ts";
+import { keyClass, keyspaceStart } from "../../../storage/store/layout.ts";
+import { chunksOf } from "../../../storage/store/testing/steps.ts";
+import { World } from "../../../storage/store/testing/world.ts";
+import {
+  type CommandSpec,
+  commandByName,
+  commandByOpcode,
+  type Reply,
+  shardCommandOf,
+  TransactionEncoder,
+  transactions,
+  validateCommand,
+} from "../../commands/index.ts";
+import { shown } from "../../commands/testing/rows.ts";
+import { initialSystemRows } from "../applied.ts";
+import { EntryEncoder } from "../entry.ts";
+import { encodeFieldsMax } from "../internal-commands.ts";
+import { encodeLevel } from "../level-state.ts";
+import { Opcode } from "../opcodes.ts";
+import { ShardStateMachine } from "../shard-state-machine.ts";
+import type { ShardLimits } from "../types.ts";
+
+export const SLOT: Slot = slot(3);
+
+/** The entries of a shard. A line is a command, `exec a ; b` a transaction. */
+export class Entries {
+  readonly all: Entry[] = [];
+  logTimeMs = 1_000;
+
+  /** Later entries are applied at this level. */
+  raise(level: number = LEVEL_NEWEST): this {
+    this.#add((encoder) => encoder.add(Opcode.level, SLOT, undefined, [encodeLevel(level)]));
+    return this;
+  }
+
+  add(...lines: readonly string[]): Entry {
+    return this.#add((encoder) => {
+      for (const line of lines) {
+        const [opcode, args] = line.startsWith("exec ") ? exec(line.slice(5).split(" ; ")) : parse(line);
+        encoder.add(opcode, SLOT, undefined, args);
+      }
+    });
+  }
+
+  #add(fill: (encoder: EntryEncoder) => void): Entry {
+    const encoder = new EntryEncoder();
+    fill(encoder);
+    const data = encoder.finish(this.logTimeMs);
+    const at = index(BOOTSTRAP.index + 1 + this.all.length);
+    const entry = { index: at, term: BOOTSTRAP.term, kind: EntryKind.normal, data };
+    this.all.push(entry);
+    return entry;
+  }
+}
+
+/** What a node refuses never comes into an entry. */
+export function isAdmitted([name = "", ...args]: readonly string[]): boolean {
+  const given = args.map(latin1Bytes);
+  const spec = shardCommandOf(commandByName(latin1Bytes(name)) as CommandSpec, given);
+  return typeof validateCommand(spec, given) === "number" && args.every((word) => !/^$| /.test(word));
+}
+
+function parse(line: string): [opcode: number, args: Uint8Array[]] {
+  const [name = "", ...args] = line.split(" ");
+  if (name === "flushall") return [Opcode.flush, []];
+  if (name === "clear") return [Opcode.collectPages, []];
+  if (name === "swap") return [Opcode.swap, [Uint8Array.from(args, Number)]];
+  if (name === "end-members")
+    return [Opcode.expireFields, [latin1Bytes(args[0] as string), encodeFieldsMax(Number(args[1]))]];
+  if (name === "unknown") return [0x0fff, []];
+  const given = args.map(latin1Bytes);
+  return [shardCommandOf(commandByName(latin1Bytes(name)) as CommandSpec, given).opcode, given];
+}
+
+/** `key@version` or `key@version@until` before the first command: watched. `1 get key`: in database 1. */
+function exec(lines: readonly string[]): [opcode: number, args: Uint8Array[]] {
+  const encoder = new TransactionEncoder();
+  const watched = lines
+    .filter((line) => line.includes("@"))
+    .map((line) => line.split("@") as [string, string, string?]);
+  for (const line of lines) {
+    if (line.includes("@")) continue;
+    const [, database = 0, command = ""] = /^(?:(\d+) )?(.*)$/s.exec(line) ?? [];
+    encoder.add(...parse(command), Number(database));
+  }
+  const versions = watched.map(([key, version]) => ({ key: latin1Bytes(key), version: Number(version) }));
+  return [transactions.grow.opcode, [encoder.finish(versions, Number(watched[0]?.[2] ?? 0))]];
+}
+
+/** One replica's state; it may have nothing in memory, pause behind each command, and lose its power there. */
+export class Replica {
+  world: World = new World();
+  space!: Keyspace;
+  machine!: ShardStateMachine;
+  readonly replies: Map<string, string> = new Map();
+  /** Replies as they were given, with what they said then: they are sent later. */
+  readonly #given: { readonly reply: Reply; readonly said: string }[] = [];
+  readonly #cacheBytes: number;
+  readonly #limits: ShardLimits;
+  readonly #blockWords: number | undefined;
+
+  /** `blockWords`: of the store; more, and longer payloads stand in its pages. */
+  constructor(cacheBytes: number, limits: ShardLimits = {}, blockWords?: number) {
+    this.#blockWords = blockWords;
+    this.#cacheBytes = cacheBytes;
+    this.#limits = { lookBytes: 0, ...limits };
+    this.#open();
+  }
+
+  #open(): void {
+    const store = this.world.open(
+      this.#cacheBytes,
+      undefined,
+      this.#blockWords === undefined ? {} : { blockWords: this.#blockWords },
+    );
+    const system = initialSystemRows([replicaId(1)]);
+    this.#begin(
+      store.keyspaces[0] ??
+        this.world.get<Keyspace>((done) => store.createKeyspace(groupId(1), replicaId(1), system, done)),
+    );
+  }
+
+  #begin(space: Keyspace): void {
+    this.space = space;
+    const machine = new ShardStateMachine(this.world.env, this.space, commandByOpcode, undefined, this.#limits);
+    this.machine = machine;
+    this.space.setOwner({
+      get hasRows() {
+        return machine.hasRows;
+      },
+      isOnlyCopy: false,
+      onFreeze: () => machine.freeze(),
+      onDurable: () => undefined,
+      onFlushedToTables: () => undefined,
+      onCorruption: (error) => {
+        throw error;
+      },
+    });
+  }
+
+  flush(): void {
+    this.world.done((done) => this.world.store?.flush(done));
+    this.world.settle();
+  }
+
+  /** The power fails: it goes on from what was flushed. */
+  crash(): void {
+    this.world = this.world.crash();
+    this.#open();
+  }
+
+  /** It goes on at another node, which has nothing but a snapshot of it. */
+  move(): void {
+    const chunks = chunksOf(this.world, this.space);
+    this.world = new World();
+    this.#open();
+    const { world } = this;
+    const stage = world.get<Stage>((done) => world.store?.stage(this.space, "snapshot", done));
+    for (const chunk of chunks) expect(world.get<boolean>((done) => stage.add(chunk, done))).toBe(true);
+    world.done((done) => stage.commit(done));
+    this.#begin(stage.keyspace);
+  }
+
+  /**
+   * Applies what is not in the state. `between` is called wherever something may come between two commands; true: it has crashed,
+   * or moved.
+   */
+  apply({ all }: Entries, between: () => boolean = () => false): void {
+    const pins: Pins[] = [];
+    const release = (): void => pins.splice(0).forEach((each) => each.release());
+    for (let next = this.#next(all); next !== undefined; next = this.#next(all)) {
+      const { index: at } = next;
+      const { done } = this.machine.applied;
+      const sink = { reply: (n: number, reply: Reply) => this.#said(`${at} ${n}`, this.#give(reply)) };
+      const missing = this.machine.apply(next, sink, () => true);
+      this.space.applied(this.machine.applied.index);
+      if (missing === undefined || this.machine.applied.done > done) release();
+      if (between()) pins.length = 0;
+      else if (missing !== undefined && missing.length > 0) {
+        pins.push(this.world.get<Pins>((arrived) => this.space.fetch(missing, arrived)));
+      }
+    }
+  }
+
+  #give(reply: Reply): string {
+    const said = shown(reply);
+    this.#given.push({ reply, said });
+    return said;
+  }
+
+  /** Whatever was changed since, replies say what they said. */
+  expectRepliesToStay(): void {
+    for (const { reply, said } of this.#given) expect(shown(reply)).toBe(said);
+  }
+
+  /** A command that runs again because the power failed says what it said. */
+  #said(place: string, reply: string): void {
+    expect(this.replies.get(place) ?? reply).toBe(reply);
+    this.replies.set(place, reply);
+  }
+
+  #next(all: readonly Entry[]): Entry | undefined {
+    return all.find((entry) => entry.index > this.machine.applied.index);
+  }
+
+  read(line: string): string {
+    const [opcode, args] = parse(line);
+    return this.#read(commandByOpcode(opcode) as CommandSpec, args);
+  }
+
+  #read(spec: CommandSpec, args: readonly Uint8Array[]): string {
+    const pins: Pins[] = [];
+    for (;;) {
+      const reply = this.machine.reads.run(spec, SLOT, args, 0, Number.POSITIVE_INFINITY, 1);
+      if (typeof reply !== "symbol") {
+        for (const each of pins) each.release();
+        return this.#give(reply);
+      }
+      const missing = this.machine.reads.missing;
+      pins.push(this.world.get<Pins>((done) => this.space.fetch(missing, done)));
+    }
+  }
+
+  /** Rows of this class that the engine has, of databases 0 and 1. */
+  rowsOf(rowClass: number): number {
+    const spaces = [0, 1].flatMap((database) => this.space.database(database) ?? []);
+    return spaces.reduce((sum, { id }) => {
+      const [from, to] = [0, 1].map((more) => keyspaceStart(id + more)) as [Uint8Array, Uint8Array];
+      const all = { from, to, rowsMax: Number.MAX_SAFE_INTEGER, bytesMax: Number.MAX_SAFE_INTEGER, values: false };
+      const { rows } = this.world.get<RangeResult>((done) => this.world.engine.range(all, done));
+      return sum + rows.filter(([key]) => keyClass(key) === rowClass).length;
+    }, 0);
+  }
+
+  /** The reply of the shard to WATCH: the key's version, and possibly the time at which a field of it expires. */
+  watch(key: string): number[] {
+    return this.#read(transactions.watch, [latin1Bytes(key)])
+      .slice(1, -1)
+      .split(" ")
+      .map(Number);
+  }
+
+  versionOf(key: string): number {
+    const row = this.machine.reads.run(transactions.watch, SLOT, [latin1Bytes(key)], 0, Number.POSITIVE_INFINITY, 1);
+    const [version] = typeof row === "symbol" || row.type !== "array" ? [] : row.items;
+    return version?.type === "integer" ? Number(version.value) : Number.NaN;
+  }
+}

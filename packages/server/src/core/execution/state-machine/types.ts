@@ -1,0 +1,125 @@
+import type { Level, Slot } from "../../base/index.ts";
+import type { Entry } from "../../raft/index.ts";
+import type { FoundKey, RowNeed } from "../../storage/store/index.ts";
+import type { CommandSpec, NOT_RESIDENT, Reply } from "../commands/index.ts";
+import type { AppliedState } from "./applied.ts";
+import type { ClientSessionLimits } from "./client-sessions.ts";
+import { type JobReplica, type JobServices, type LeaderJob } from "./feature.ts";
+import type { KeyWatch } from "./key-watch.ts";
+import type { CommandLimits } from "./row-context.ts";
+import type { SessionLimits } from "./sessions.ts";
+import type { SlicedRead } from "./sliced-transaction.ts";
+
+/** Overrides of the production limits. The simulator lowers them so that short runs reach them. */
+export interface ShardLimits {
+  /** These three decide how entries are applied, so they must be the same on all replicas for ever. */
+  readonly sessions?: SessionLimits | undefined;
+  readonly clientSessions?: ClientSessionLimits | undefined;
+  readonly command?: CommandLimits | undefined;
+  /** Overrides APPLY_CLOCK_CHECK_BYTES. */
+  readonly lookBytes?: number | undefined;
+  /** Overrides WARMED_FROM_KEYS. */
+  readonly warmedFromKeys?: number | undefined;
+}
+
+/** Receives the replies of an entry, one for each command and in their order. */
+export interface ReplySink {
+  reply(position: number, reply: Reply): void;
+}
+
+/** The key counts of one database. */
+export interface DatabaseKeys {
+  readonly keys: number;
+  /** How many of the keys have a TTL. */
+  readonly expiring: number;
+  /** The store's number of the database (see `Space.database`). */
+  readonly number: number;
+}
+
+/** A read that is about to run. */
+export interface Read {
+  readonly request: { readonly spec: CommandSpec; readonly slot: Slot };
+  readonly args: readonly Uint8Array[];
+}
+
+/** Counters and look-ups about the keys of a state. None of them scans. */
+export interface KeyspaceView {
+  /** The stored keys of all databases, including those that have expired and are not deleted yet. */
+  readonly keys: number;
+  /** How many of `keys` have a TTL. */
+  readonly expiringKeys: number;
+  /** How many of `keys` are hashes in which a field has a TTL. */
+  readonly hashesWithTtls: number;
+  keysInSlot(slot: Slot): number;
+  database(number: number): DatabaseKeys;
+  /** The hash slot of the key with this rank in slot order. The rank must be below the database's `keys`. */
+  slotOfKey(rank: number, database: number): Slot;
+  /**
+   * The length of a key's value, or 0 if there is no such key. An expired key counts until it is deleted. Returns undefined if the
+   * row's head is not in memory.
+   */
+  lengthOf(slot: Slot, key: Uint8Array): number | undefined;
+}
+
+/** Runs reads on the present state. To avoid allocations, the details of the last `run` are left in fields until the next call. */
+export interface StateReader {
+  /**
+   * Runs a read. Keys that have expired by log time or by `clockMs` are not seen. `seed` chooses random elements, and must be the same
+   * for every attempt. The result is NOT_RESIDENT if rows are `missing`, or if the read was `stopped`.
+   */
+  run(
+    spec: CommandSpec,
+    slot: Slot,
+    args: readonly Uint8Array[],
+    clockMs: number,
+    workMax: number,
+    seed: number,
+    parts?: SlicedRead,
+  ): Reply | typeof NOT_RESIDENT;
+  /** The rows that the last read needs and that are not in memory. */
+  readonly missing: readonly RowNeed[];
+  /** The last read would have done more work than `workMax`, or has reached the end of a time slice of `parts`. */
+  readonly stopped: boolean;
+  /**
+   * The last read met a key that has expired by the clock but not by log time. The caller must hold the reply back until log time has
+   * passed that moment. Otherwise a later leader with a slower clock could show the key again.
+   */
+  readonly undecided: boolean;
+  /** The caller is about to send the last read's reply. This counts its hits and misses, and performs its scripts' side effects. */
+  commit(): void;
+  /** Whether the read might have had another reply when `applied.place` was `since`. */
+  changedSince(spec: CommandSpec, slot: Slot, args: readonly Uint8Array[], since: number): boolean;
+  /** Prefetches into the CPU cache the keys of up to PREFETCH_KEYS_MAX reads, starting at index `from`. */
+  warm?(reads: readonly Read[], from: number): void;
+}
+
+/** The state that a Raft group replicates: a shard's keys, or the cluster map. */
+export interface StateMachine {
+  readonly applied: AppliedState;
+  /** The format level by which the next entry is applied. */
+  readonly level: Level;
+  readonly keyspace: KeyspaceView;
+  readonly reads: StateReader;
+  /** The state has more than its system rows: keys, or pages that wait for garbage collection. */
+  readonly hasRows: boolean;
+  /**
+   * Applies a normal entry, or continues it, and returns undefined when the entry is complete. Otherwise `applied` says how far it got,
+   * and the result lists the rows that the next command needs. The caller must fetch them, keep them pinned until that command is done,
+   * and call again. The list is empty if `pause`, which is called now and then between commands, has returned true.
+   *
+   * Throws SHERD_ENTRY_UNREADABLE if the entry cannot be decoded. The caller must then stop the replica.
+   */
+  apply(entry: Entry, replies: ReplySink | undefined, pause?: () => boolean): readonly RowNeed[] | undefined;
+  /** The next command also needs all keys of the database with this store number. The caller passes them to `takeKeys`. */
+  readonly keysNeeded: number | undefined;
+  /** The keys must be those of the present state. They are forgotten when the command is done. */
+  takeKeys(database: number, keys: readonly FoundKey[]): void;
+  /** A hint for prefetching: the rows that the entry will probably need and that are not in memory. It throws as `apply` does. */
+  ahead(entry: Entry): RowNeed[];
+  /** Reports written keys to `watch` from now on, instead of to the previous one. */
+  watchKeys(watch: KeyWatch | undefined): void;
+  /** Creates the background jobs that the replica runs for as long as it has this state machine. */
+  leaderJobs(node: JobServices, replica: JobReplica): readonly LeaderJob[];
+  /** Writes the system rows of exactly this state, because a flush is about to begin. */
+  freeze(): void;
+}

@@ -1,0 +1,70 @@
+import {
+  ByteReader,
+  ByteWriter,
+  type Index,
+  InvariantViolation,
+  index,
+  LEVEL_1,
+  type Level,
+} from "../../base/index.ts";
+import type { ConfState, Entry } from "../../raft/index.ts";
+import type { Keyspace } from "../../storage/store/index.ts";
+import { type AppliedPosition, AppliedState, encodeApplied } from "./applied.ts";
+import { KeylessStateMachine } from "./keyless-state-machine.ts";
+
+/**
+ * The system row with the index after which the WAL must keep this replica's entries, because its rows do not hold
+ * them.
+ */
+const KEPT_ROW = "kept";
+
+/** Writes the system rows from which a `VoteOnlyStateMachine` starts. The WAL may drop the entries up to `keptAfter`. */
+export function putVoteOnlyRows(
+  space: Keyspace,
+  position: AppliedPosition,
+  confState: ConfState,
+  logTimeMs: number,
+  keptAfter: Index,
+): void {
+  // The other system rows describe the discarded data.
+  for (const name of space.systemNames("")) if (name !== "damage") space.deleteSystem(name);
+  const kept = new ByteWriter(8);
+  kept.u64(keptAfter);
+  space.putSystem(KEPT_ROW, kept.copy());
+  new AppliedState(encodeApplied(position.index, position.term, logTimeMs, confState)).write((name, bytes) =>
+    space.putSystem(name, bytes),
+  );
+}
+
+/** Returns undefined if the rows have been discarded but the vote-only state has not been written yet. */
+export function keptAfter(space: Keyspace): Index | undefined {
+  const row = space.system(KEPT_ROW);
+  return row === undefined ? undefined : index(new ByteReader(row).u64());
+}
+
+/**
+ * The state machine of a vote-only replica, whose rows were discarded as corrupt. It tracks only the applied position,
+ * and entries stay in the WAL. It also keeps the configuration, because the Raft core starts from that.
+ */
+export class VoteOnlyStateMachine extends KeylessStateMachine {
+  /** This state machine neither decodes nor proposes entries, so its level does not matter. */
+  readonly level: Level = LEVEL_1;
+  readonly #space: Keyspace;
+
+  constructor(space: Keyspace) {
+    super(space);
+    this.#space = space;
+  }
+
+  apply(entry: Entry): undefined {
+    this.applied.advance(entry.index, entry.term);
+  }
+
+  freeze(): void {
+    this.applied.write((name, bytes) => this.#space.putSystem(name, bytes));
+  }
+
+  protected read(): never {
+    throw new InvariantViolation("a replica that only votes is not read");
+  }
+}

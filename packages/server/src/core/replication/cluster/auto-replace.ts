@@ -1,0 +1,56 @@
+import type { NodeId, ReplicaId } from "../../base/index.ts";
+import type { MembershipDraft } from "./draft.ts";
+import type { ClusterMap, LeavingNode } from "./types.ts";
+
+/** The observations used to decide whether a node is dead. */
+export interface Liveness {
+  /** Replicas that a leader has heard from recently. */
+  readonly active: ReadonlySet<ReplicaId>;
+  isUp(node: NodeId): boolean;
+  /** How long the node is known to have been unreachable, or 0 if it is reachable. */
+  awayMs(node: NodeId): number;
+}
+
+const wasAutoReplaced = ({ why, elsewhere, successor }: LeavingNode): boolean =>
+  why === "replaced" && elsewhere === true && successor === undefined;
+
+/**
+ * Reinstates a node that was replaced automatically and is reachable again, so that it receives replicas like any other
+ * node. Returns true if there was such a node.
+ */
+export function reinstateReturnedNode(draft: MembershipDraft, { isUp }: Liveness): boolean {
+  const back = draft.membership.leaving.find((one) => wasAutoReplaced(one) && isUp(one.node));
+  if (back !== undefined) draft.leave(back.node, undefined);
+  return back !== undefined;
+}
+
+/**
+ * Automatic replacement: moves the replicas of a node that has been unreachable for `Membership.replaceAfterMs` to
+ * other nodes, provided that enough nodes remain for all replicas of a shard. Call only when every group has all its
+ * replicas, so that one node is replaced at a time.
+ */
+export function replaceDeadNode(draft: MembershipDraft, { active, isUp, awayMs }: Liveness): void {
+  const { replaceAfterMs, leaving, copies } = draft.membership;
+  if (replaceAfterMs === undefined) return;
+  const reasons = new Map(leaving.map((one) => [one.node, one]));
+  const nodes = [...draft.map.nodes.keys()];
+  if (nodes.filter((node) => isUp(node) && !reasons.has(node)).length < copies) return;
+  const gone = nodes.find((node) => {
+    const reason = reasons.get(node);
+    // A node that the operator declared lost is eligible too, as long as it has no successor.
+    if (
+      reason !== undefined &&
+      (reason.why !== "replaced" || reason.successor !== undefined || wasAutoReplaced(reason))
+    )
+      return false;
+    const here = replicasOn(draft.map, node);
+    return here.length > 0 && !isUp(node) && awayMs(node) >= replaceAfterMs && !here.some((one) => active.has(one));
+  });
+  if (gone !== undefined) draft.leave(gone, { why: "replaced", elsewhere: true });
+}
+
+function replicasOn({ metaReplicas, shards }: ClusterMap, node: NodeId): ReplicaId[] {
+  return [metaReplicas, ...shards.map(({ replicas }) => replicas)].flatMap((replicas) =>
+    replicas.filter((replica) => replica.node === node).map(({ replica }) => replica),
+  );
+}

@@ -1,0 +1,394 @@
+import fc from "fast-check";
+import { expect, test } from "vitest";
+import {
+  bootCounter,
+  clusterId,
+  type GroupId,
+  groupId,
+  META_GROUP,
+  type NodeId,
+  nodeId,
+  type ReplicaId,
+  replicaId,
+  term,
+} from "../../base/index.ts";
+import { type GroupReport, type GroupStep, nextSteps } from "./controller.ts";
+import { MembershipDraft } from "./draft.ts";
+import { announceNode } from "./map.ts";
+import { changeMembers, placementsOf } from "./membership.ts";
+import { admitNode } from "./operators.ts";
+import type { ClusterMap, NodeInfo } from "./types.ts";
+
+const nodeNamed = (number: number): NodeInfo => ({
+  id: nodeId(number.toString(16).padStart(40, "0")),
+  name: `n${number}`,
+  addresses: { host: "h", peerPort: 1, respPort: 2, clusterPort: 3, grpcPort: 4, httpPort: 5 },
+  bootCounter: bootCounter(1),
+  directory: undefined,
+});
+
+/** A model of the Raft groups. Each accepts a step only for its current configuration. */
+class Model {
+  map: ClusterMap;
+  readonly down: Set<NodeId> = new Set();
+  readonly damaged: Set<ReplicaId> = new Set();
+  readonly groups: Map<GroupId, { voters: ReplicaId[]; learners: ReplicaId[]; leader: ReplicaId; changes: number }>;
+  /** Removed replicas. None may return. */
+  readonly gone: Set<ReplicaId> = new Set();
+  /** How long the nodes that are down have been unreachable. */
+  awayMs = 0;
+  /** Replicas that have received a snapshot. */
+  made = 0;
+  #version = 0;
+
+  constructor(nodes: number, shards: number, copies: number) {
+    const infos = Array.from({ length: nodes }, (_, at) => nodeNamed(at + 1));
+    let last = 0;
+    const members = (first: number, count: number) =>
+      Array.from({ length: count }, (_, at) => {
+        last += 1;
+        return { replica: replicaId(last), node: (infos[(first + at) % nodes] as NodeInfo).id };
+      });
+    this.map = {
+      clusterId: clusterId("c".repeat(40)),
+      version: 0,
+      nodes: new Map(infos.map((info) => [info.id, info])),
+      metaReplicas: members(0, nodes >= 3 ? 3 : 1),
+      shards: Array.from({ length: shards }, (_, at) => ({
+        group: groupId(at + 1),
+        slots: [],
+        replicas: members(at, Math.min(copies, nodes)),
+        epoch: 1,
+      })),
+    };
+    this.groups = new Map(
+      placementsOf(this.map).map(({ group, replicas }) => {
+        const voters = replicas.map(({ replica }) => replica);
+        return [group, { voters, learners: [], leader: voters[0] as ReplicaId, changes: 0 }];
+      }),
+    );
+  }
+
+  operator(make: (draft: MembershipDraft) => void): void {
+    const draft = new MembershipDraft(this.map);
+    make(draft);
+    this.#apply(draft);
+  }
+
+  #apply({ change }: Pick<MembershipDraft, "change">): void {
+    this.#version += 1;
+    if (change !== undefined) this.map = changeMembers(this.map, change, this.#version);
+  }
+
+  nodeOf(group: GroupId, replica: ReplicaId): NodeId | undefined {
+    const members = placementsOf(this.map).find((one) => one.group === group)?.replicas;
+    return members?.find((one) => one.replica === replica)?.node;
+  }
+
+  #works = (group: GroupId, replica: ReplicaId): boolean => {
+    const node = this.nodeOf(group, replica);
+    return node !== undefined && !this.down.has(node);
+  };
+
+  /** Runs the controller once. `taken` decides which steps are delivered. Returns false if there was nothing to do. */
+  turn(taken: () => boolean): boolean {
+    const reports = new Map<GroupId, GroupReport>();
+    for (const [group, state] of this.groups) {
+      const active = [...state.voters, ...state.learners].filter((replica) => this.#works(group, replica));
+      const leads = (one: ReplicaId): boolean => active.includes(one) && !this.damaged.has(one);
+      if (!leads(state.leader)) state.leader = state.voters.find(leads) as ReplicaId;
+      reports.set(group, { group, term: term(1), joint: false, active, caughtUp: active, ...state });
+    }
+    const awayMs = (node: NodeId): number => (this.down.has(node) ? this.awayMs : 0);
+    const isUp = (node: NodeId): boolean => !this.down.has(node);
+    const steps = nextSteps(this.map, { reports, damaged: this.damaged, isUp, awayMs });
+    if (steps.map !== undefined && taken()) this.#apply({ change: steps.map });
+    for (const step of steps.groups) if (taken()) this.#step(step);
+    return steps.map !== undefined || steps.groups.length > 0;
+  }
+
+  #step(step: GroupStep): void {
+    const state = this.groups.get(step.group);
+    if (state === undefined || state.changes !== step.mark.changes) return;
+    if (step.kind === "transfer") {
+      expect(this.#works(step.group, step.to)).toBe(true);
+      expect(this.damaged).not.toContain(step.to);
+      state.leader = step.to;
+      return;
+    }
+    const { addLearner, promote, remove } = step.change;
+    expect(remove).not.toBe(state.leader);
+    state.changes += 1;
+    if (addLearner !== undefined) {
+      this.made += 1;
+      state.learners.push(addLearner);
+    }
+    if (promote !== undefined) state.voters.push(promote);
+    state.learners = state.learners.filter((one) => one !== promote && one !== remove);
+    state.voters = state.voters.filter((one) => one !== remove);
+    if (remove !== undefined) this.gone.add(remove);
+    for (const one of [addLearner, promote]) if (one !== undefined) expect(this.gone).not.toContain(one);
+    const working = state.voters.filter((one) => this.#works(step.group, one)).length;
+    expect(working * 2).toBeGreaterThan(state.voters.length);
+  }
+
+  /** Corrupts the replica, provided that other replicas of its group have the rows. */
+  damage(group: GroupId, at: number): void {
+    const voters = this.groups.get(group)?.voters ?? [];
+    const chosen = voters[at % voters.length] as ReplicaId;
+    if (voters.some((one) => one !== chosen && !this.damaged.has(one))) this.damaged.add(chosen);
+  }
+
+  /** True if every group has a quorum and a possible leader without the node. */
+  canLose(node: NodeId): boolean {
+    return [...this.groups].every(([group, { voters }]) => {
+      const left = voters.filter((one) => this.nodeOf(group, one) !== node);
+      return left.length * 2 > voters.length && left.some((one) => !this.damaged.has(one));
+    });
+  }
+
+  /** Runs until the controller has nothing to do. */
+  settle(taken: () => boolean = () => true): void {
+    for (let turns = 0; this.turn(taken); turns += 1) expect(turns).toBeLessThan(2_000);
+  }
+
+  /** Every group has `copies` voters on different nodes, and the map and the group agree about them. */
+  expectWhole(copies: number): void {
+    const members = new Set(this.map.nodes.keys());
+    for (const { group, replicas } of placementsOf(this.map)) {
+      const state = this.groups.get(group);
+      expect(state?.learners).toEqual([]);
+      expect(new Set(state?.voters)).toEqual(new Set(replicas.map(({ replica }) => replica)));
+      for (const { replica } of replicas) expect(this.damaged).not.toContain(replica);
+      const nodes = new Set(replicas.map(({ node }) => node));
+      expect(nodes.size).toBe(replicas.length);
+      expect(replicas.filter(({ leaves }) => leaves)).toEqual([]);
+      for (const node of nodes) expect(members.has(node)).toBe(true);
+      if (group !== META_GROUP) expect(replicas.length).toBe(copies);
+    }
+  }
+}
+
+const id = (number: number): NodeId => nodeNamed(number).id;
+
+/** Lets the successor of a replaced node join. */
+function succeed(model: Model, lost: NodeId, number: number): void {
+  model.operator((draft) => {
+    draft.putNode(nodeNamed(number));
+    draft.leave(lost, { why: "replaced", successor: id(number) });
+  });
+}
+
+test("a replaced node's replicas are rebuilt on its successor, and nothing else moves", () => {
+  const model = new Model(3, 5, 3);
+  model.down.add(id(2));
+  model.operator((draft) => draft.leave(id(2), { why: "replaced" }));
+  model.settle();
+  expect(model.made).toBe(0);
+  succeed(model, id(2), 4);
+  model.settle();
+  model.expectWhole(3);
+  expect(model.made).toBe(6);
+  expect([...model.map.nodes.keys()]).toEqual([id(1), id(3), id(4)]);
+  expect(model.map.membership?.former).toEqual([id(2)]);
+});
+
+test("a working node keeps its replicas when another is lost, even if an operator had declared it lost", () => {
+  const model = new Model(3, 5, 3);
+  model.operator((draft) => draft.leave(id(2), { why: "replaced" }));
+  model.down.add(id(3));
+  model.operator((draft) => draft.leave(id(3), { why: "replaced" }));
+  succeed(model, id(3), 4);
+  model.settle();
+  expect([...model.map.nodes.keys()]).toEqual([id(1), id(2), id(4)]);
+  model.expectWhole(3);
+});
+
+test("a node that restarts with its data is no longer lost, unless a successor has replaced it", () => {
+  const model = new Model(3, 1, 3);
+  model.operator((draft) => [2, 3].forEach((number) => draft.leave(id(number), { why: "replaced" })));
+  succeed(model, id(3), 4);
+  const again = (number: number): NodeInfo => ({ ...nodeNamed(number), bootCounter: bootCounter(2) });
+  const found = announceNode(announceNode(model.map, again(2), 10), again(3), 11);
+  expect(found.membership).toEqual({
+    ...model.map.membership,
+    version: 10,
+    leaving: [{ node: id(3), why: "replaced", successor: id(4) }],
+  });
+});
+
+const loadOf = (model: Model, number: number): number =>
+  placementsOf(model.map).filter(({ replicas }) => replicas.some(({ node }) => node === id(number))).length;
+
+test("a node that is down for too long is replaced automatically, and gets replicas again when it returns", () => {
+  const model = new Model(4, 5, 3);
+  model.operator((draft) => draft.set({ replaceAfterMs: 60_000 }));
+  model.settle();
+  model.down.add(id(2));
+  model.awayMs = 59_000;
+  const before = loadOf(model, 2);
+  model.settle();
+  expect(loadOf(model, 2)).toBe(before);
+  model.awayMs = 60_000;
+  model.settle();
+  expect(loadOf(model, 2)).toBe(0);
+  model.expectWhole(3);
+  model.down.clear();
+  model.settle();
+  model.expectWhole(3);
+  expect(model.map.membership?.leaving).toEqual([]);
+  expect(loadOf(model, 2)).toBeGreaterThanOrEqual(before - 1);
+});
+
+test("if no other node can host its replicas, a dead node keeps them until a node joins", () => {
+  const model = new Model(3, 5, 3);
+  model.operator((draft) => draft.set({ replaceAfterMs: 60_000 }));
+  model.down.add(id(2));
+  model.awayMs = 1e9;
+  model.settle();
+  expect([loadOf(model, 2), model.made]).toEqual([6, 0]);
+  model.operator((draft) => draft.putNode(nodeNamed(4)));
+  model.settle();
+  expect(loadOf(model, 2)).toBe(0);
+  model.expectWhole(3);
+  // A new directory may join under the node's name, as if an operator had declared the old one lost.
+  const problem = (draft: MembershipDraft): string | undefined =>
+    admitNode(draft, { ...nodeNamed(5), name: "n2" }, { certified: false, tokenHash: undefined, nowMs: 0 });
+  model.operator((draft) => expect(problem(draft)).toBeUndefined());
+  model.settle();
+  model.expectWhole(3);
+  expect([...model.map.nodes.values()].map(({ name }) => name)).toEqual(["n1", "n3", "n4", "n2"]);
+});
+
+test("several dead nodes are replaced one at a time", () => {
+  const model = new Model(7, 7, 3);
+  model.operator((draft) => draft.set({ replaceAfterMs: 60_000 }));
+  model.settle();
+  model.down.add(id(1));
+  model.down.add(id(4));
+  model.awayMs = 60_000;
+  let most = 0;
+  for (let turns = 0; model.turn(() => true); turns += 1) {
+    expect(turns).toBeLessThan(2_000);
+    const moving = [1, 4].filter((number) => {
+      const leaves = model.map.membership?.leaving.some(({ node }) => node === id(number));
+      return leaves === true && loadOf(model, number) > 0;
+    });
+    most = Math.max(most, moving.length);
+  }
+  expect(most).toBe(1);
+  expect([loadOf(model, 1), loadOf(model, 4)]).toEqual([0, 0]);
+  model.expectWhole(3);
+});
+
+test("three nodes become five, and three others remain", () => {
+  const model = new Model(3, 5, 3);
+  model.operator((draft) => [4, 5].forEach((number) => draft.putNode(nodeNamed(number))));
+  model.settle();
+  model.expectWhole(3);
+  const loads = [1, 2, 3, 4, 5].map(
+    (number) =>
+      placementsOf(model.map).filter(({ replicas }) => replicas.some(({ node }) => node === id(number))).length,
+  );
+  expect(Math.max(...loads) - Math.min(...loads)).toBeLessThan(2);
+  model.operator((draft) => [1, 2].forEach((number) => draft.leave(id(number), { why: "removed" })));
+  model.settle();
+  model.expectWhole(3);
+  expect([...model.map.nodes.keys()]).toEqual([id(3), id(4), id(5)]);
+});
+
+test("the only replica leads until another can", () => {
+  const model = new Model(1, 2, 1);
+  model.operator((draft) => {
+    draft.putNode(nodeNamed(2));
+    draft.leave(id(1), { why: "removed" });
+  });
+  model.settle();
+  model.expectWhole(1);
+  expect([...model.map.nodes.keys()]).toEqual([id(2)]);
+});
+
+test("corrupt replicas are rebuilt on their nodes under new ids, one at a time, even if the membership never changed", () => {
+  const model = new Model(3, 5, 3);
+  const before = placementsOf(model.map);
+  for (const { group } of before) model.damage(group, 1);
+  let most = 0;
+  for (let turns = 0; model.turn(() => true); turns += 1) {
+    expect(turns).toBeLessThan(200);
+    most = Math.max(most, [...model.groups.values()].filter(({ voters }) => voters.length < 3).length);
+  }
+  model.expectWhole(3);
+  expect([model.made, most]).toEqual([6, 1]);
+  const nodes = (placements: typeof before) =>
+    placements.map(({ replicas }) => replicas.map(({ node }) => node).sort());
+  expect(nodes(placementsOf(model.map))).toEqual(nodes(before));
+});
+
+test("if another node can host it, a corrupt replica votes until its replacement is ready", () => {
+  const model = new Model(4, 1, 3);
+  const group = groupId(1);
+  model.damage(group, 1);
+  while (model.turn(() => true)) expect(model.groups.get(group)?.voters).toHaveLength(3);
+  model.expectWhole(3);
+  expect(model.made).toBe(1);
+});
+
+test("a corrupt replica keeps its vote while another is down; then one intact replica suffices to rebuild two", () => {
+  const model = new Model(3, 1, 3);
+  const group = groupId(1);
+  model.damage(group, 1);
+  model.down.add(id(3));
+  model.settle();
+  expect(model.groups.get(group)?.voters).toHaveLength(3);
+  model.down.clear();
+  model.damage(group, 2);
+  model.settle();
+  model.expectWhole(3);
+  expect(model.made).toBe(2);
+});
+
+test("with any joins, removals, failures and lost steps, no group loses its quorum and the controller converges", () => {
+  const event = fc.record({
+    kind: fc.constantFrom("join", "remove", "lose", "drain", "damage"),
+    node: fc.nat(9),
+    lost: fc.nat(60),
+  });
+  fc.assert(
+    fc.property(
+      fc.integer({ min: 3, max: 5 }),
+      fc.integer({ min: 1, max: 6 }),
+      fc.array(event, { maxLength: 6 }),
+      (nodes, shards, events) => {
+        const model = new Model(nodes, shards, 3);
+        let last = nodes;
+        let seed = 1;
+        for (const { kind, node, lost } of events) {
+          const taken = (): boolean => {
+            seed = (seed * 48_271) % 2_147_483_647;
+            return seed % 100 >= lost;
+          };
+          const gone = new Set(model.map.membership?.leaving.map((leaving) => leaving.node));
+          const staying = [...model.map.nodes.keys()].filter((one) => !gone.has(one));
+          const chosen = staying[node % staying.length] as NodeId;
+          last += 1;
+          if (kind === "damage") model.damage(groupId(node % (shards + 1)), lost);
+          else if (kind === "join") model.operator((draft) => draft.putNode(nodeNamed(last)));
+          else if (staying.length > 3)
+            model.operator((draft) => draft.leave(chosen, { why: kind === "drain" ? "drained" : "removed" }));
+          else if (kind === "lose" && model.down.size === 0 && model.canLose(chosen)) {
+            model.down.add(chosen);
+            model.operator((draft) => draft.leave(chosen, { why: "replaced" }));
+            model.turn(taken);
+            succeed(model, chosen, last);
+            model.settle(taken);
+            model.down.clear();
+          }
+          for (let turns = 0; turns < lost % 7; turns += 1) model.turn(taken);
+        }
+        model.settle();
+        model.expectWhole(3);
+      },
+    ),
+    { numRuns: 150 },
+  );
+});

@@ -1,0 +1,307 @@
+import { type GroupId, META_GROUP, type NodeId, type ReplicaId, type Term } from "../../base/index.ts";
+import { reinstateReturnedNode, replaceDeadNode } from "./auto-replace.ts";
+import { MembershipDraft } from "./draft.ts";
+import { type MembersChange, membershipOf } from "./membership.ts";
+import type { ClusterMap, ReplicaInfo } from "./types.ts";
+
+/** More replicas than this make the meta group slower and hardly safer. */
+const META_REPLICAS_MAX = 5;
+
+/** The count is odd, because a group of even size tolerates no more failures than one with a replica less. */
+export function metaReplicaCount(nodes: number): number {
+  const count = Math.min(nodes, META_REPLICAS_MAX);
+  return count % 2 === 0 ? Math.max(1, count - 1) : count;
+}
+
+/**
+ * Identifies a Raft configuration of a group by the leader's term and the number of changes that this leader has seen.
+ */
+export interface ConfigurationMark {
+  readonly term: Term;
+  readonly changes: number;
+}
+
+/** A leader's report on the members of its group. */
+export interface GroupReport extends ConfigurationMark {
+  readonly group: GroupId;
+  readonly leader: ReplicaId;
+  readonly voters: readonly ReplicaId[];
+  readonly learners: readonly ReplicaId[];
+  /** True during joint consensus, while two configurations are in effect. */
+  readonly joint: boolean;
+  /** Members that replied recently, including the leader. */
+  readonly active: readonly ReplicaId[];
+  /** Members whose log has reached a recent index of the leader's log. */
+  readonly caughtUp: readonly ReplicaId[];
+}
+
+export interface Observations {
+  readonly reports: ReadonlyMap<GroupId, GroupReport>;
+  /** Replicas that their nodes report as corrupt: they have discarded their rows and only vote. */
+  readonly damaged: ReadonlySet<ReplicaId>;
+  isUp(node: NodeId): boolean;
+  /** How long the node has been unreachable, or 0 if it is reachable. */
+  awayMs(node: NodeId): number;
+}
+
+/** A change to a group's Raft configuration. It adds, promotes and removes at most one replica each. */
+export interface Reconfiguration {
+  readonly addLearner?: ReplicaId;
+  readonly promote?: ReplicaId;
+  readonly remove?: ReplicaId;
+}
+
+/**
+ * An instruction for a group's leader. The leader rejects a step that was planned for another configuration than its
+ * own.
+ */
+export type GroupStep = { readonly group: GroupId; readonly mark: ConfigurationMark } & (
+  | { readonly kind: "configure"; readonly change: Reconfiguration }
+  | { readonly kind: "transfer"; readonly to: ReplicaId }
+);
+
+export interface Steps {
+  readonly map: MembersChange | undefined;
+  readonly groups: readonly GroupStep[];
+}
+
+/**
+ * Plans the next steps towards giving every group the number of replicas that the membership asks for, on nodes that
+ * are not leaving. The function keeps no state, so a new leader of the meta group continues where the previous one
+ * stopped.
+ *
+ * A replica moves in these steps: the map assigns a new replica id to a node; the replica is added as a learner; it
+ * receives a snapshot; and it is promoted in the same configuration change that removes the old voter. The map drops a
+ * replica only when no Raft configuration includes it.
+ *
+ * A corrupt replica keeps voting until a replica on another node has replaced it. If no other node is available, the
+ * corrupt replica is removed first, because a node can host only one replica of each group.
+ */
+export function nextSteps(map: ClusterMap, seen: Observations): Steps {
+  const draft = new MembershipDraft(map);
+  if (map.membership === undefined) {
+    // Leaders send reports only once the map has a membership, so create one.
+    if (seen.damaged.size > 0) draft.set({});
+    return { map: draft.change, groups: [] };
+  }
+  const absences = {
+    active: new Set([...seen.reports.values()].flatMap(({ active }) => active)),
+    isUp: (node: NodeId) => seen.isUp(node),
+    awayMs: (node: NodeId) => seen.awayMs(node),
+  };
+  if (reinstateReturnedNode(draft, absences)) return { map: draft.change, groups: [] };
+  const view = new ClusterView(draft, seen);
+  const groups: GroupStep[] = [];
+  let settled = true;
+  for (const { group } of draft.placements) {
+    const report = seen.reports.get(group);
+    if (report === undefined || report.joint) {
+      settled = false;
+      continue;
+    }
+    const step = stepOf(view, group, report);
+    if (step === "settled") continue;
+    settled = false;
+    if (step !== "waits") groups.push({ group, mark: { term: report.term, changes: report.changes }, ...step });
+  }
+  if (draft.change === undefined) forgetNodes(view);
+  if (draft.change === undefined) replaceCorrupt(view);
+  if (settled && draft.change === undefined) replaceDeadNode(draft, absences);
+  if (settled && draft.change === undefined) balance(view);
+  return { map: draft.change, groups };
+}
+
+type Step =
+  | Pick<GroupStep & { kind: "configure" }, "kind" | "change">
+  | Pick<GroupStep & { kind: "transfer" }, "kind" | "to">;
+
+/** The controller's view of the cluster: which nodes stay, which are up, and how many replicas each hosts. */
+class ClusterView {
+  readonly draft: MembershipDraft;
+  readonly seen: Observations;
+  readonly staying: readonly NodeId[];
+  /** Number of replaced nodes whose successors have not joined yet. Their replicas are not moved until then. */
+  readonly vacancies: number;
+
+  constructor(draft: MembershipDraft, seen: Observations) {
+    this.draft = draft;
+    this.seen = seen;
+    const { leaving } = membershipOf(draft.map);
+    const gone = new Set(leaving.map(({ node }) => node));
+    this.staying = [...draft.map.nodes.keys()].filter((node) => !gone.has(node));
+    this.vacancies = leaving.filter(
+      ({ why, successor, elsewhere }) => why === "replaced" && successor === undefined && elsewhere === undefined,
+    ).length;
+  }
+
+  stays({ node, leaves }: ReplicaInfo): boolean {
+    return leaves === undefined && this.staying.includes(node);
+  }
+
+  wanted(group: GroupId): number {
+    const nodes = Math.max(1, this.staying.length + this.vacancies);
+    return group === META_GROUP ? metaReplicaCount(nodes) : Math.min(this.draft.membership.copies, nodes);
+  }
+
+  /** Number of replicas that the node will host once the planned moves are complete. */
+  load(node: NodeId): number {
+    return this.draft.placements.reduce(
+      (sum, { replicas }) => sum + replicas.filter((one) => one.node === node && one.leaves === undefined).length,
+      0,
+    );
+  }
+
+  /** Returns the reachable node with the fewest replicas among those that can host a replica of the group. */
+  nodeFor(group: GroupId): NodeId | undefined {
+    const taken = new Set(this.draft.replicasOf(group).map(({ node }) => node));
+    return this.staying
+      .filter((node) => !taken.has(node) && this.seen.isUp(node))
+      .sort((left, right) => this.load(left) - this.load(right))[0];
+  }
+
+  /**
+   * True if the corrupt replica may be removed without a replacement: no other node can host one, and a majority of the
+   * remaining voters is active and caught up.
+   */
+  mayTakeOut({ group, leader, voters, active, caughtUp }: GroupReport, damaged: ReplicaId): boolean {
+    if (damaged === leader || this.nodeFor(group) !== undefined) return false;
+    const others = voters.filter((voter) => voter !== damaged);
+    const ready = others.filter((voter) => voter === leader || (active.includes(voter) && caughtUp.includes(voter)));
+    return ready.length * 2 > others.length;
+  }
+}
+
+function stepOf(view: ClusterView, group: GroupId, report: GroupReport): Step | "settled" | "waits" {
+  const { draft } = view;
+  const members = draft.replicasOf(group);
+  const configured = new Set([...report.voters, ...report.learners]);
+  const stays = new Set(members.filter((member) => view.stays(member)).map(({ replica }) => replica));
+
+  // The map no longer wants this learner, or a delayed step added a learner that the map does not list.
+  const stray = report.learners.find((learner) => !stays.has(learner));
+  if (stray !== undefined) return { kind: "configure", change: { remove: stray } };
+
+  const waiting = members.filter(({ replica }) => !configured.has(replica));
+  for (const { replica, node } of waiting) {
+    // Also retire a replica whose node went down before it was added, so that another node can host the replica.
+    if (!stays.has(replica) || !view.seen.isUp(node)) draft.retire(group, replica);
+    else if (report.learners.length === 0) return { kind: "configure", change: { addLearner: replica } };
+  }
+
+  const staying = report.voters.filter((voter) => stays.has(voter));
+  const successors = staying.filter((voter) => !view.seen.damaged.has(voter));
+  const others = report.voters.filter((voter) => !stays.has(voter));
+  // Remove inactive voters first, so that working ones keep voting until the dead ones have been replaced.
+  const leaving = others.find((voter) => !report.active.includes(voter)) ?? others[0];
+  const learner = report.learners[0];
+  if (learner !== undefined && !report.caughtUp.includes(learner)) return "waits";
+  const damaged = members.find((member) => member.damaged && report.voters.includes(member.replica))?.replica;
+  if (damaged !== undefined && learner === undefined && view.mayTakeOut(report, damaged)) {
+    return remove(report, damaged, successors, undefined);
+  }
+  const wanted = view.wanted(group);
+  if (staying.length + report.learners.length > wanted) {
+    const surplus = surplusOf(view, group, staying);
+    if (surplus !== undefined) draft.markLeaving(group, surplus);
+    return "waits";
+  }
+  if (leaving !== undefined && (learner !== undefined || staying.length >= wanted)) {
+    return remove(report, leaving, successors, learner);
+  }
+  if (learner !== undefined) return { kind: "configure", change: { promote: learner } };
+  if (staying.length >= wanted) return waiting.length === 0 ? "settled" : "waits";
+  if (waiting.length > 0) return "waits";
+  const node = view.nodeFor(group);
+  // If a replica was due to leave but its replacement is gone, keep the replica.
+  const kept = members.find(
+    (member) =>
+      configured.has(member.replica) && view.staying.includes(member.node) && member.leaves && !member.damaged,
+  );
+  if (kept !== undefined) draft.keep(group, kept.replica);
+  else if (node !== undefined) draft.assignReplica(group, node);
+  return "waits";
+}
+
+/** Chooses the surplus replica to remove: the one on the node with the most replicas. */
+function surplusOf(view: ClusterView, group: GroupId, staying: readonly ReplicaId[]): ReplicaId | undefined {
+  return view.draft
+    .replicasOf(group)
+    .filter(({ replica }) => staying.includes(replica))
+    .sort((left, right) => view.load(right.node) - view.load(left.node))[0]?.replica;
+}
+
+/** Removes a voter, provided that a majority of the remaining voters is active. A leader transfers leadership first. */
+function remove(
+  { leader, voters, active }: GroupReport,
+  victim: ReplicaId,
+  successors: readonly ReplicaId[],
+  promote: ReplicaId | undefined,
+): Step | "waits" {
+  const after = [...voters.filter((voter) => voter !== victim), ...(promote === undefined ? [] : [promote])];
+  if (after.filter((voter) => active.includes(voter)).length * 2 <= after.length) return "waits";
+  if (victim !== leader)
+    return { kind: "configure", change: { remove: victim, ...(promote !== undefined && { promote }) } };
+  const successor = successors.find((voter) => voter !== victim && active.includes(voter));
+  if (successor !== undefined) return { kind: "transfer", to: successor };
+  // Only the incoming learner could take over leadership, so promote it first.
+  return promote === undefined ? "waits" : { kind: "configure", change: { promote } };
+}
+
+/**
+ * Marks at most one corrupt replica in the cluster for replacement at a time, because its group may tolerate no failure
+ * until the replacement is ready.
+ */
+function replaceCorrupt(view: ClusterView): void {
+  const { draft, seen } = view;
+  let condemned: (() => void) | undefined;
+  for (const { group, replicas } of draft.placements) {
+    const report = seen.reports.get(group);
+    if (report === undefined) continue;
+    const found = replicas.filter(({ replica, damaged }) => seen.damaged.has(replica) && damaged === undefined);
+    // A corrupt learner has no vote, so it can be dropped at once.
+    const learner = found.find(({ replica }) => report.learners.includes(replica));
+    if (learner !== undefined) return draft.markCorrupt(group, learner.replica);
+    const moves = replicas.some(({ replica, damaged }) => damaged || !report.voters.includes(replica));
+    if (moves || report.joint) return;
+    const next = found.find(({ replica }) => view.nodeFor(group) !== undefined || view.mayTakeOut(report, replica));
+    if (next !== undefined) condemned ??= () => draft.markCorrupt(group, next.replica);
+  }
+  condemned?.();
+}
+
+/** Removes from the map the nodes that are leaving permanently and no longer host a replica. */
+function forgetNodes({ draft }: ClusterView): void {
+  for (const { node, why, successor } of membershipOf(draft.map).leaving) {
+    if (why === "drained" || (why === "replaced" && successor === undefined)) continue;
+    if (draft.placements.every(({ replicas }) => replicas.every((replica) => replica.node !== node)))
+      draft.forget(node);
+  }
+}
+
+/**
+ * Rebalances by one step: moves a replica from the most loaded node to the least loaded one or, if replicas are
+ * balanced, changes one preferred leader.
+ */
+function balance(view: ClusterView): void {
+  const { draft, staying, seen } = view;
+  if (staying.length < 2 || !staying.every((node) => seen.isUp(node))) return;
+  const byLoad = [...staying].sort((left, right) => view.load(left) - view.load(right));
+  const [least, most] = [byLoad[0] as NodeId, byLoad.at(-1) as NodeId];
+  if (view.load(most) - view.load(least) > 1) {
+    const has = (replicas: readonly ReplicaInfo[], node: NodeId): boolean => replicas.some((one) => one.node === node);
+    const move = draft.placements.find(({ replicas }) => has(replicas, most) && !has(replicas, least));
+    if (move !== undefined) return draft.assignReplica(move.group, least);
+  }
+  const leads = (node: NodeId): number => draft.placements.filter(({ replicas }) => replicas[0]?.node === node).length;
+  const byLeads = [...staying].sort((left, right) => leads(left) - leads(right));
+  for (const fewest of byLeads) {
+    const given = draft.placements.find(({ replicas }) => {
+      const first = replicas[0];
+      return (
+        first !== undefined && leads(first.node) - leads(fewest) > 1 && replicas.some(({ node }) => node === fewest)
+      );
+    });
+    const replica = given?.replicas.find(({ node }) => node === fewest)?.replica;
+    if (given !== undefined && replica !== undefined) return draft.prefer(given.group, replica);
+  }
+}

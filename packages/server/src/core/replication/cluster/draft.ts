@@ -1,0 +1,124 @@
+import type { GroupId, NodeId, ReplicaId } from "../../base/index.ts";
+import {
+  FORMER_NODES_MAX,
+  type MembersChange,
+  membershipOf,
+  type Placement,
+  placementsOf,
+  REMOVED_REPLICAS_MAX,
+} from "./membership.ts";
+import { type ClusterMap, type LeavingNode, type Membership, type NodeInfo, type ReplicaInfo } from "./types.ts";
+
+/** Builds a membership change from one version of the cluster map. */
+export class MembershipDraft {
+  readonly #map: ClusterMap;
+  readonly #before: Membership;
+  readonly #nodes: Map<NodeId, NodeInfo>;
+  readonly #placements: Map<GroupId, readonly ReplicaInfo[]>;
+  #membership: Omit<Membership, "version">;
+  #changed = false;
+
+  constructor(map: ClusterMap) {
+    this.#map = map;
+    this.#before = membershipOf(map);
+    const { version: _version, ...membership } = this.#before;
+    this.#membership = membership;
+    this.#nodes = new Map(map.nodes);
+    this.#placements = new Map(placementsOf(map).map(({ group, replicas }) => [group, replicas]));
+  }
+
+  /** The resulting change, or undefined if nothing was changed. */
+  get change(): MembersChange | undefined {
+    if (!this.#changed) return undefined;
+    return {
+      expected: this.#before.version,
+      nodes: [...this.#nodes.values()],
+      placements: this.placements,
+      membership: this.#membership,
+    };
+  }
+
+  get placements(): Placement[] {
+    return [...this.#placements].map(([group, replicas]) => ({ group, replicas }));
+  }
+
+  get membership(): Omit<Membership, "version"> {
+    return this.#membership;
+  }
+
+  replicasOf(group: GroupId): readonly ReplicaInfo[] {
+    return this.#placements.get(group) ?? [];
+  }
+
+  set(parts: Partial<Omit<Membership, "version">>): void {
+    this.#membership = { ...this.#membership, ...parts };
+    this.#changed = true;
+  }
+
+  putNode(node: NodeInfo): void {
+    this.#nodes.set(node.id, node);
+    this.#changed = true;
+  }
+
+  /** Marks the node as leaving, or clears that mark if `leaving` is undefined. */
+  leave(node: NodeId, leaving: Omit<LeavingNode, "node"> | undefined): void {
+    const others = this.#membership.leaving.filter((other) => other.node !== node);
+    this.set({ leaving: leaving === undefined ? others : [...others, { node, ...leaving }] });
+  }
+
+  /** Assigns a new replica of the group to the node, with a replica id that was never used before. */
+  assignReplica(group: GroupId, node: NodeId): void {
+    const replica = this.#membership.nextReplica as ReplicaId;
+    this.set({ nextReplica: replica + 1 });
+    this.#placements.set(group, [...this.replicasOf(group), { replica, node }]);
+  }
+
+  /** Marks the replica as leaving, because another replica replaces it. */
+  markLeaving(group: GroupId, replica: ReplicaId): void {
+    this.#replace(group, replica, ({ node }) => ({ replica, node, leaves: true }));
+  }
+
+  /** Marks the replica as corrupt, so that it leaves permanently. */
+  markCorrupt(group: GroupId, replica: ReplicaId): void {
+    this.#replace(group, replica, ({ node }) => ({ replica, node, leaves: true, damaged: true }));
+  }
+
+  /** Cancels the departure of a replica. */
+  keep(group: GroupId, replica: ReplicaId): void {
+    this.#replace(group, replica, ({ node }) => ({ replica, node }));
+  }
+
+  #replace(group: GroupId, replica: ReplicaId, change: (member: ReplicaInfo) => ReplicaInfo): void {
+    const members = this.replicasOf(group).map((member) => (member.replica === replica ? change(member) : member));
+    this.#placements.set(group, members);
+    this.#changed = true;
+  }
+
+  /** Drops the replica from the map. No Raft configuration may include it, now or later. */
+  retire(group: GroupId, replica: ReplicaId): void {
+    this.#placements.set(
+      group,
+      this.replicasOf(group).filter((other) => other.replica !== replica),
+    );
+    this.set({ removed: [...this.#membership.removed, replica].slice(-REMOVED_REPLICAS_MAX) });
+  }
+
+  /** Makes the replica the preferred leader of its group. */
+  prefer(group: GroupId, replica: ReplicaId): void {
+    const replicas = this.replicasOf(group);
+    const first = replicas.filter((other) => other.replica === replica);
+    this.#placements.set(group, [...first, ...replicas.filter((other) => other.replica !== replica)]);
+    this.#changed = true;
+  }
+
+  /** Removes a node that hosts no replicas from the cluster. */
+  forget(node: NodeId): void {
+    this.#nodes.delete(node);
+    this.leave(node, undefined);
+    this.set({ former: [...this.#membership.former, node].slice(-FORMER_NODES_MAX) });
+  }
+
+  get map(): ClusterMap {
+    return this.#map;
+  }
+}

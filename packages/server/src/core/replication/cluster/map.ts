@@ -1,0 +1,87 @@
+import { type ClusterId, isHexId, nodeId, SherdError, utf8, utf8Bytes } from "../../base/index.ts";
+import { cancelReplacement, isMembership } from "./membership.ts";
+import type { ClusterMap, NodeInfo } from "./types.ts";
+import { isUserList, type UsersChange } from "./users.ts";
+
+const FORMAT = 1;
+/**
+ * The format of a map with users. A version without ACL support must reject such a map, or it would admit every client.
+ */
+const FORMAT_WITH_USERS = 2;
+/** The format of a map whose membership has changed, with or without users. Requires format level 2. */
+const FORMAT_WITH_MEMBERS = 3;
+
+export function emptyMap(clusterId: ClusterId): ClusterMap {
+  return { clusterId, version: 0, nodes: new Map(), metaReplicas: [], shards: [] };
+}
+
+/** Encodes the map as JSON: people read it in plan files, and it is small and rarely changes. */
+export function encodeMap(map: ClusterMap): Uint8Array {
+  return utf8Bytes(
+    JSON.stringify({
+      format: formatOf(map),
+      clusterId: map.clusterId,
+      version: map.version,
+      nodes: [...map.nodes.values()],
+      metaReplicas: map.metaReplicas,
+      shards: map.shards,
+      users: map.users,
+      membership: map.membership,
+    }),
+  );
+}
+
+function formatOf({ users, membership }: Pick<ClusterMap, "users" | "membership">): number {
+  if (membership !== undefined) return FORMAT_WITH_MEMBERS;
+  return users === undefined ? FORMAT : FORMAT_WITH_USERS;
+}
+
+type Encoded = Omit<ClusterMap, "nodes"> & { readonly format: number; readonly nodes: readonly NodeInfo[] };
+
+/** `where` names the source of the bytes in error messages. */
+export function decodeMap(bytes: Uint8Array, where: string): ClusterMap {
+  let plain: Encoded;
+  try {
+    plain = JSON.parse(utf8(bytes)) as Encoded;
+  } catch (error) {
+    throw new SherdError("SHERD_DATA_FORMAT", `The cluster map in ${where} is not JSON.`, { cause: error });
+  }
+  const { format, users, membership } = plain;
+  if (!isHexId(plain.clusterId) || format !== formatOf(plain)) {
+    throw new SherdError("SHERD_DATA_FORMAT", `The cluster map in ${where} has format ${format}.`);
+  }
+  if (users !== undefined && !(Number.isSafeInteger(users.version) && isUserList(users.list))) {
+    throw new SherdError("SHERD_DATA_FORMAT", `The cluster map in ${where} has users that cannot be read.`);
+  }
+  if (membership !== undefined && !isMembership(membership)) {
+    throw new SherdError("SHERD_DATA_FORMAT", `The cluster map in ${where} has members that cannot be read.`);
+  }
+  return {
+    clusterId: plain.clusterId,
+    version: plain.version,
+    nodes: new Map(plain.nodes.map((node) => [nodeId(node.id), node])),
+    metaReplicas: plain.metaReplicas,
+    shards: plain.shards,
+    users,
+    membership,
+  };
+}
+
+/** Returns the map updated with the node's announcement, or the same map if the announcement is not newer. */
+export function announceNode(map: ClusterMap, info: NodeInfo, version: number): ClusterMap {
+  const known = map.nodes.get(info.id);
+  // An unknown node cannot join by announcing itself. Joining needs the operator's consent and a membership entry.
+  if (known === undefined || known.bootCounter >= info.bootCounter) return map;
+  const nodes = new Map(map.nodes);
+  nodes.set(info.id, { ...info, name: known.name });
+  const { membership } = map;
+  return { ...map, version, nodes, membership: membership && cancelReplacement(membership, info.id, version) };
+}
+
+/** Returns the map with the new users, or the same map if the change was based on another version of the user list. */
+export function changeUsers(map: ClusterMap, change: UsersChange, version: number): ClusterMap {
+  if (change.expected !== usersVersion(map)) return map;
+  return { ...map, version, users: { version, list: change.list } };
+}
+
+export const usersVersion = (map: ClusterMap): number => map.users?.version ?? 0;

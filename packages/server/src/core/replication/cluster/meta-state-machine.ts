@@ -1,0 +1,138 @@
+import { type Level, SherdError } from "../../base/index.ts";
+import { type CommandSpec, OK, type Reply } from "../../execution/commands/index.ts";
+import {
+  decodeLevel,
+  EntryDecoder,
+  initialSystemRows,
+  KeylessStateMachine,
+  LevelState,
+  Opcode,
+  type ReplySink,
+  waitingSystemRows,
+} from "../../execution/state-machine/index.ts";
+import type { Entry } from "../../raft/index.ts";
+import type { Keyspace } from "../../storage/store/index.ts";
+import { decodeAnnouncement } from "./announcement.ts";
+import { announceNode, changeUsers, decodeMap, encodeMap, usersVersion } from "./map.ts";
+import { changeMembers, decodeMembersChange, type MembersChange, membershipOf } from "./membership.ts";
+import type { ClusterMap, NodeInfo } from "./types.ts";
+import { decodeUsersChange, type UsersChange } from "./users.ts";
+
+const MAP_ROW = "map";
+
+/**
+ * The error kind for a change of users or membership that was based on an outdated version. The error text is the
+ * current version.
+ */
+export const MAP_CONFLICT = "CONFLICT";
+
+/** Initial rows of a meta replica that is created at bootstrap. The bootstrap plan is its first map. */
+export function metaSystemRows(plan: ClusterMap): Map<string, Uint8Array> {
+  const rows = initialSystemRows(plan.metaReplicas.map((member) => member.replica));
+  rows.set(MAP_ROW, encodeMap(plan));
+  return rows;
+}
+
+/**
+ * Initial rows of a meta replica that is added later. It uses its node's map until a snapshot brings the group's map.
+ */
+export function waitingMetaRows(map: ClusterMap): Map<string, Uint8Array> {
+  return waitingSystemRows().set(MAP_ROW, encodeMap(map));
+}
+
+export class MetaStateMachine extends KeylessStateMachine {
+  readonly #level: LevelState;
+  readonly #space: Keyspace;
+  readonly #onMap: (map: ClusterMap) => void;
+  readonly #decoder: EntryDecoder = new EntryDecoder();
+  #map: ClusterMap;
+
+  constructor(space: Keyspace, onMap: (map: ClusterMap) => void) {
+    super(space);
+    this.#space = space;
+    this.#onMap = onMap;
+    this.#level = LevelState.read((name) => space.system(name), "the meta group");
+    const row = space.system(MAP_ROW);
+    if (row === undefined) throw new SherdError("SHERD_STORE_DAMAGED", "The meta group's rows have no cluster map.");
+    this.#map = decodeMap(row, "the meta group's rows");
+    onMap(this.#map);
+  }
+
+  get level(): Level {
+    return this.#level.current;
+  }
+
+  apply(entry: Entry, replies: ReplySink | undefined): undefined {
+    const decoder = this.#decoder;
+    decoder.open(entry.data, `meta group, index ${entry.index}`);
+    let map = this.#map;
+    for (let position = 0; decoder.next(); position += 1) {
+      const { opcode, args } = decoder.command;
+      let reply: Reply = OK;
+      if (opcode === Opcode.announce) map = announceNode(map, parseNode(args[0]), entry.index);
+      else if (opcode === Opcode.users) {
+        const changed = changeUsers(map, parseUsers(args[0]), entry.index);
+        reply = usersReply(map, changed);
+        map = changed;
+      } else if (opcode === Opcode.members) {
+        const changed = changeMembers(map, parseMembers(args[0]), entry.index);
+        reply = membersReply(map, changed);
+        map = changed;
+      } else if (opcode === Opcode.level) this.#level.raise(decodeLevel(args[0], `Meta group, index ${entry.index}`));
+      else if (opcode !== Opcode.time) {
+        throw new SherdError("SHERD_ENTRY_UNREADABLE", `Meta group, index ${entry.index}: unknown command ${opcode}.`);
+      }
+      replies?.reply(position, reply);
+    }
+    this.applied.logTimeMs = Math.max(this.applied.logTimeMs, decoder.logTimeMs);
+    this.applied.advance(entry.index, entry.term);
+    this.#level.endOfEntry();
+    if (map !== this.#map) {
+      this.#map = map;
+      this.#onMap(map);
+    }
+  }
+
+  protected read({ opcode }: CommandSpec): Reply {
+    if (opcode === Opcode.mapVersion) return { type: "integer", value: this.#map.version };
+    return { type: "error", kind: "ERR", text: "the meta group has no keys" };
+  }
+
+  freeze(): void {
+    this.applied.write((name, bytes) => this.#space.putSystem(name, bytes));
+    this.#level.writeChanges((name, bytes) => this.#space.putSystem(name, bytes));
+    this.#space.putSystem(MAP_ROW, encodeMap(this.#map));
+  }
+}
+
+function parseNode(bytes: Uint8Array | undefined): NodeInfo {
+  const info = bytes === undefined ? undefined : decodeAnnouncement(bytes);
+  if (info === undefined) throw new SherdError("SHERD_ENTRY_UNREADABLE", "An announcement names no node.");
+  return info;
+}
+
+function parseUsers(bytes: Uint8Array | undefined): UsersChange {
+  const change = bytes === undefined ? undefined : decodeUsersChange(bytes);
+  if (change === undefined) throw new SherdError("SHERD_ENTRY_UNREADABLE", "A change of users holds none.");
+  return change;
+}
+
+function parseMembers(bytes: Uint8Array | undefined): MembersChange {
+  const change = bytes === undefined ? undefined : decodeMembersChange(bytes);
+  if (change === undefined) throw new SherdError("SHERD_ENTRY_UNREADABLE", "A change of members names none.");
+  return change;
+}
+
+/** Replies with the new membership version, or with a conflict error that holds the current version. */
+function membersReply(before: ClusterMap, after: ClusterMap): Reply {
+  const { version } = membershipOf(after);
+  return after === before
+    ? { type: "error", kind: MAP_CONFLICT, text: String(version) }
+    : { type: "integer", value: version };
+}
+
+/** Replies with the new version of the user list, or with a conflict error that holds the current version. */
+function usersReply(before: ClusterMap, after: ClusterMap): Reply {
+  if (after === before) return { type: "error", kind: MAP_CONFLICT, text: String(usersVersion(before)) };
+  return { type: "integer", value: usersVersion(after) };
+}

@@ -1,0 +1,123 @@
+import type { BootCounter, ClusterId, DirectoryId, GroupId, NodeId, ReplicaId } from "../../base/index.ts";
+
+/** The addresses of a node. `host` is the host name or IP address that clients should use. */
+export interface NodeAddresses {
+  readonly host: string;
+  readonly peerPort: number;
+  /** The RESP port that forwards commands to the right node. */
+  readonly respPort: number;
+  /** The RESP port that replies with redirects. CLUSTER SLOTS advertises this port. */
+  readonly clusterPort: number;
+  readonly grpcPort: number;
+  readonly httpPort: number;
+}
+
+export interface NodeInfo {
+  readonly id: NodeId;
+  readonly name: string;
+  readonly addresses: NodeAddresses;
+  /** Identifies the start that announced these addresses. The highest counter wins. */
+  readonly bootCounter: BootCounter;
+  readonly directory: DirectoryId | undefined;
+}
+
+export interface ReplicaInfo {
+  readonly replica: ReplicaId;
+  readonly node: NodeId;
+  /** The replica is being replaced. It votes and receives entries for as long as a Raft configuration includes it. */
+  readonly leaves?: true;
+  /**
+   * The replica discarded its corrupt rows. It leaves even without a replacement, and never serves again under this id.
+   */
+  readonly damaged?: true;
+}
+
+/** Both bounds are inclusive, as in Redis. */
+export interface SlotRange {
+  readonly from: number;
+  readonly to: number;
+}
+
+export interface ShardInfo {
+  readonly group: GroupId;
+  readonly slots: readonly SlotRange[];
+  readonly replicas: readonly ReplicaInfo[];
+  /** Increases with every change to the shard's slots. */
+  readonly epoch: number;
+}
+
+/** An ACL user, as `access` reads it. Both strings hold raw bytes decoded as latin1. */
+export interface UserInfo {
+  readonly name: string;
+  /** The rules in the syntax of ACL SETUSER, with passwords as hashes. */
+  readonly rules: string;
+}
+
+/** All users that have been configured explicitly. */
+export interface UserList {
+  /** Index of the meta group entry that created this list, or 0 for the list that the node was started with. */
+  readonly version: number;
+  readonly list: readonly UserInfo[];
+}
+
+/** A node whose replicas are being moved away. */
+export interface LeavingNode {
+  readonly node: NodeId;
+  /**
+   * - `replaced`: its data directory is lost, and a node with a new directory may take its name.
+   * - `removed`: it leaves the cluster without a successor.
+   * - `drained`: it remains a member.
+   */
+  readonly why: "replaced" | "removed" | "drained";
+  /** For a replaced node: its replicas move to other nodes without waiting for a successor. */
+  readonly elsewhere?: true;
+  /** For a replaced node: the node that replaced it, once one has joined. */
+  readonly successor?: NodeId | undefined;
+}
+
+/** A token that authorizes a new node to join. */
+export interface JoinToken {
+  /** The expiry time. It is checked against a node's clock, outside the state machine. */
+  readonly untilMs: number;
+  /** SHA-256 of the token, in hex. */
+  readonly hash: string;
+}
+
+/** The desired membership, as changed by operators and the controller since bootstrap. */
+export interface Membership {
+  /** The cluster id at bootstrap. The first membership change assigns a new id. */
+  readonly firstId: ClusterId;
+  /** Index of the meta group entry that made the last change, or 0 if nothing has changed since bootstrap. */
+  readonly version: number;
+  /** The replication factor: replicas per shard, provided that there are enough nodes. */
+  readonly copies: number;
+  /** A node that is unreachable for this long is replaced automatically. Undefined disables automatic replacement. */
+  readonly replaceAfterMs?: number | undefined;
+  /** The next replica id to assign. Ids are never reused. */
+  readonly nextReplica: number;
+  readonly leaving: readonly LeavingNode[];
+  /** Permanently removed replicas, newest last. A node that still has the rows of one deletes them. */
+  readonly removed: readonly ReplicaId[];
+  /** Permanently removed nodes, newest last. All peers refuse them. */
+  readonly former: readonly NodeId[];
+  readonly tokens: readonly JoinToken[];
+}
+
+/** The cluster map. It is immutable: a change produces a new map with a higher version. */
+export interface ClusterMap {
+  readonly clusterId: ClusterId;
+  /** Index of the meta group entry that produced this map, or 0 for the bootstrap plan. */
+  readonly version: number;
+  readonly nodes: ReadonlyMap<NodeId, NodeInfo>;
+  readonly metaReplicas: readonly ReplicaInfo[];
+  readonly shards: readonly ShardInfo[];
+  /** Stays the same object until the users change. Undefined if no user was ever configured. */
+  readonly users?: UserList | undefined;
+  /** Undefined until the first membership change. */
+  readonly membership?: Membership | undefined;
+}
+
+/** Provides the cluster map that the node uses. `current` is a new object after each change. */
+export interface CurrentMap {
+  readonly current: ClusterMap;
+}

@@ -1,0 +1,60 @@
+import { type GroupId, type Index, index, NO_REPLICA } from "../../base/index.ts";
+import type { Replica } from "../replica/index.ts";
+
+/** The last log indexes that a group's leader has reported. */
+interface Heard {
+  /**
+   * The index that the local replica must reach. Undefined if the replica lost its leader and has had no hint since.
+   */
+  wanted: Index | undefined;
+  latest: Index;
+  beforeLatest: Index;
+}
+
+/**
+ * Tracks the replication lag of this node's replicas. A follower cannot measure its own lag, because Raft never tells
+ * it a commit index beyond its own log. So leaders include their last log index in their hints.
+ *
+ * Under load, every follower is always a few entries behind. A follower therefore counts as caught up from when it has
+ * applied the index in its leader's first hint until it loses its leader. It counts as lagging while it has not applied
+ * the index in the second-to-last hint.
+ */
+export class CatchUp {
+  readonly #heard: Map<GroupId, Heard> = new Map();
+
+  /**
+   * Records a leader's hint. `last` is undefined if the leader's version does not report it, and is then treated as 0.
+   */
+  heard(group: GroupId, last: Index | undefined): void {
+    const said = last ?? index(0);
+    const known = this.#heard.get(group);
+    if (known === undefined) {
+      this.#heard.set(group, { wanted: said, latest: said, beforeLatest: said });
+      return;
+    }
+    known.beforeLatest = known.latest;
+    known.latest = said;
+    known.wanted ??= said;
+  }
+
+  /** Resets the target when the replica loses its leader, because the next leader may be far ahead. */
+  roleChanged({ group, leader }: Pick<Replica, "group" | "leader">): void {
+    const known = this.#heard.get(group);
+    if (known !== undefined && leader === NO_REPLICA) known.wanted = undefined;
+  }
+
+  isCaughtUp(replica: Replica): boolean {
+    // A leader has all committed entries, and has applied them once it has applied an entry of its own term.
+    if (replica.leads) return replica.machine.applied.term === replica.term;
+    const wanted = this.#heard.get(replica.group)?.wanted;
+    return wanted !== undefined && replica.applied >= wanted;
+  }
+
+  /** Returns the number of entries that the replica lacks, or 0 if its lag is normal for a follower. */
+  entriesBehind(replica: Replica): number {
+    const known = this.#heard.get(replica.group);
+    if (replica.leads || known === undefined) return 0;
+    const due = Math.max(known.wanted ?? 0, known.beforeLatest);
+    return replica.applied < due ? known.latest - replica.applied : 0;
+  }
+}

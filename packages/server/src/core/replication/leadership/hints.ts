@@ -1,0 +1,221 @@
+import {
+  DATABASES,
+  type GroupId,
+  type Index,
+  LEVEL_1,
+  NO_REPLICA,
+  type NodeId,
+  type Term,
+  index as toIndex,
+} from "../../base/index.ts";
+import type { Env, PeerLinks } from "../../env/index.ts";
+import type { RaftCore } from "../../raft/index.ts";
+import type { Log } from "../../storage/wal/index.ts";
+import { type ClusterMap, type CurrentMap, hostsOf, nodeOf } from "../cluster/index.ts";
+import { type DatabaseHint, encodeHints, type GroupHint, type Hints } from "../messages/index.ts";
+import type { Replica } from "../replica/index.ts";
+import type { Upgrade } from "../upgrade/index.ts";
+import { CatchUp } from "./catch-up.ts";
+import { ClockSkewMonitor } from "./clock-skew.ts";
+import { LeaderEligibility } from "./leader-eligibility.ts";
+import { Quiescence } from "./quiescence.ts";
+
+/** A node must have been connected for this long before leadership is transferred to it. */
+const STEADY_MS = 2_000;
+
+/** The last known leader of a group. */
+export interface LeaderHint {
+  readonly node: NodeId;
+  readonly term: Term;
+  /** The number of keys in the group when the hint was sent. */
+  readonly keys: number;
+  /**
+   * The key counts by database. Set only for a group without a serving replica on this node, and only if its leader
+   * reports them.
+   */
+  readonly databases?: readonly DatabaseHint[] | undefined;
+}
+
+/** The databases in which a replica has keys. */
+export function databasesOf({ machine }: Pick<Replica, "machine">): DatabaseHint[] {
+  const databases: DatabaseHint[] = [];
+  if (machine.keyspace.keys === 0) return databases;
+  for (let database = 0; database < DATABASES; database += 1) {
+    const { keys, expiring } = machine.keyspace.database(database);
+    if (keys > 0) databases.push({ database, keys, expiring });
+  }
+  return databases;
+}
+
+/** The parts of the node that `LeaderHints` depends on. */
+export interface LeaderHintsDependencies {
+  readonly self: NodeId;
+  readonly env: Pick<Env, "monotonicMs" | "wallMs">;
+  readonly links: PeerLinks;
+  readonly raft: Pick<RaftCore, "progress">;
+  readonly log: Pick<Log, "last">;
+  readonly map: CurrentMap;
+  readonly replicas: ReadonlyMap<GroupId, Replica>;
+  readonly upgrade: Pick<Upgrade, "levels">;
+}
+
+/**
+ * The hints that nodes exchange outside Raft:
+ * - each group's leader, for nodes that do not host the group
+ * - the match index of the group's slowest member, so that followers also keep the entries that it lacks
+ * - the leader's last log index
+ * - the node's map version, clock and format levels, and whether it is eligible to lead
+ *
+ * Any hint may be lost or delayed, so correctness never depends on one.
+ */
+export class LeaderHints {
+  readonly #at: LeaderHintsDependencies;
+  /** Called when a hint names the leader of a group that has no serving replica on this node. */
+  readonly #leaderFound: (group: GroupId) => void;
+  readonly #leaders: Map<GroupId, LeaderHint> = new Map();
+  readonly #draining: Set<NodeId> = new Set();
+  readonly #abstains: Map<NodeId, readonly GroupId[]> = new Map();
+  readonly clock: ClockSkewMonitor = new ClockSkewMonitor();
+  readonly eligibility: LeaderEligibility = new LeaderEligibility(this.clock);
+  readonly catchUp: CatchUp = new CatchUp();
+  readonly quiescence: Quiescence = new Quiescence();
+  readonly #upSinceMs: Map<NodeId, number> = new Map();
+  /** The nodes that host replicas, cached for the map in `#hostsOf`. */
+  #hosts: ReadonlySet<NodeId> = new Set();
+  #hostsOf: ClusterMap | undefined;
+
+  constructor(at: LeaderHintsDependencies, leaderFound: (group: GroupId) => void) {
+    this.#at = at;
+    this.#leaderFound = leaderFound;
+  }
+
+  /** True for this node and for every connected node. */
+  isUp(node: NodeId): boolean {
+    return node === this.#at.self || this.#at.links.isUp(node);
+  }
+
+  /** Returns the leader according to the local replica if it serves, and otherwise according to the hints. */
+  leaderOf(group: GroupId): LeaderHint | undefined {
+    const replica = this.#at.replicas.get(group);
+    if (replica === undefined || !replica.serves) return this.#leaders.get(group);
+    const node = replica.leader === NO_REPLICA ? undefined : nodeOf(this.#at.map.current, group, replica.leader);
+    return node === undefined ? undefined : { node, term: replica.term, keys: replica.machine.keyspace.keys };
+  }
+
+  /** Returns the node that leads the group, if it is known and reachable. */
+  reachableLeader(group: GroupId): NodeId | undefined {
+    const leader = this.leaderOf(group);
+    return leader !== undefined && this.isUp(leader.node) ? leader.node : undefined;
+  }
+
+  /**
+   * True if the node has been connected for a while and is eligible to lead, so that leadership may be transferred to
+   * it.
+   */
+  isSteady(node: NodeId): boolean {
+    const since = this.#upSinceMs.get(node);
+    return since !== undefined && !this.#draining.has(node) && this.#at.env.monotonicMs() - since >= STEADY_MS;
+  }
+
+  /** True if the node has reported that it should not lead. */
+  isIneligible(node: NodeId): boolean {
+    return this.#draining.has(node);
+  }
+
+  /** True if the node's replica of the group only votes, and so cannot take over leadership. */
+  abstains(node: NodeId, group: GroupId): boolean {
+    if (node === this.#at.self) return this.#at.replicas.get(group)?.serves === false;
+    return this.#abstains.get(node)?.includes(group) === true;
+  }
+
+  linkUp(node: NodeId): void {
+    this.#upSinceMs.set(node, this.#at.env.monotonicMs());
+  }
+
+  linkDown(node: NodeId): void {
+    this.#upSinceMs.delete(node);
+    this.#draining.delete(node);
+    this.#abstains.delete(node);
+    this.clock.forget(node);
+    this.quiescence.forget(node);
+    for (const replica of this.#at.replicas.values()) {
+      if (nodeOf(this.#at.map.current, replica.group, replica.leader) === node)
+        replica.leaderHeardMs = Number.NEGATIVE_INFINITY;
+    }
+    for (const [group, hint] of this.#leaders) if (hint.node === node) this.#leaders.delete(group);
+  }
+
+  tick(nowMs: number): void {
+    const { self, map, upgrade } = this.#at;
+    if (this.#hostsOf !== map.current) {
+      this.#hostsOf = map.current;
+      this.#hosts = hostsOf(map.current);
+    }
+    this.eligibility.tick(nowMs);
+    this.quiescence.tick(this.#hosts, self, upgrade.levels.inForce > LEVEL_1, nowMs);
+  }
+
+  /** Sends this node's hints to all connected nodes. */
+  send(): void {
+    const { self, env, links, log } = this.#at;
+    const groups: GroupHint[] = [];
+    const abstains: GroupId[] = [];
+    for (const replica of this.#at.replicas.values()) {
+      if (!replica.serves) abstains.push(replica.group);
+      if (!replica.leads) continue;
+      replica.heldByAll = this.#heldByAll(replica);
+      replica.release();
+      const { group, term, id, heldByAll } = replica;
+      const { keys } = replica.machine.keyspace;
+      groups.push({ group, term, leader: id, heldByAll, keys, last: log.last(group), databases: databasesOf(replica) });
+    }
+    const map = this.#at.map.current;
+    const draining = this.eligibility.isIneligible;
+    const { levels } = this.#at.upgrade;
+    const wallMs = env.wallMs();
+    const message = encodeHints({ mapVersion: map.version, draining, groups, wallMs, abstains, levels });
+    for (const node of map.nodes.keys()) {
+      // Each link gets its own copy of the message.
+      if (node !== self && links.isUp(node)) links.send(node, message.slice());
+    }
+  }
+
+  /** Returns the highest index that every member has. Later entries are kept for lagging members. */
+  #heldByAll(replica: Replica): Index {
+    let held = replica.applied as number;
+    for (const peer of this.#at.raft.progress(replica.group)) {
+      if (peer.peer !== replica.id) held = Math.min(held, peer.matched);
+    }
+    return toIndex(held);
+  }
+
+  receive(from: NodeId, hints: Hints): void {
+    if (hints.draining) this.#draining.add(from);
+    else this.#draining.delete(from);
+    if (hints.wallMs !== undefined) this.clock.heard(from, hints.wallMs, this.#at.env.wallMs());
+    if (hints.abstains === undefined) this.#abstains.delete(from);
+    else this.#abstains.set(from, hints.abstains);
+    const nowMs = this.#at.env.monotonicMs();
+    this.quiescence.heard(from, nowMs);
+    for (const hint of hints.groups) this.#receive(from, hint, nowMs);
+  }
+
+  #receive(from: NodeId, hint: GroupHint, nowMs: number): void {
+    const replica = this.#at.replicas.get(hint.group);
+    // A replica that does not serve cannot report its group's leader, so routing needs the hint stored below.
+    if (replica !== undefined && replica.stopped === undefined) {
+      // The first hint may arrive before the replica knows its leader.
+      if (hint.term >= replica.term) this.catchUp.heard(hint.group, hint.last);
+      if (replica.leader === hint.leader && replica.term === hint.term) {
+        replica.heldByAll = hint.heldByAll;
+        replica.leaderHeardMs = nowMs;
+        replica.release();
+      }
+      if (replica.serves) return;
+    }
+    const knownTerm: Term | undefined = this.#leaders.get(hint.group)?.term;
+    if (knownTerm !== undefined && knownTerm > hint.term) return;
+    this.#leaders.set(hint.group, { node: from, term: hint.term, keys: hint.keys, databases: hint.databases });
+    this.#leaderFound(hint.group);
+  }
+}

@@ -1,0 +1,13 @@
+/**
+ * leadership: leader placement where Raft leaves the choice open, and the hints that nodes exchange for it.
+ *
+ * Invariants
+ * - Hints may be lost or delayed, so correctness never depends on them.
+ * - A live leader is never disrupted: this node campaigns early only if the leader's process has certainly exited.
+ *
+ * It does not: run elections (the Raft core does), or send requests to leaders (`routing/` does).
+ */
+export type { CatchUp } from "./catch-up.ts";
+export type { ClockSkewMonitor } from "./clock-skew.ts";
+export { databasesOf, type LeaderHint, LeaderHints } from "./hints.ts";
+export { Leadership } from "./leadership.ts";

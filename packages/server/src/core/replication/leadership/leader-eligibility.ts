@@ -1,0 +1,37 @@
+import type { ClockSkewMonitor } from "./clock-skew.ts";
+
+/** After a slow disk write, the node gives up leadership for this long. */
+const SLOW_DISK_MS = 10_000;
+
+/** Tracks whether this node is eligible to lead groups. */
+export class LeaderEligibility {
+  /** True while the node is shutting down. */
+  shuttingDown = false;
+  /** True if the disk is nearly full. Shards that this node leads then reject writes that add data. */
+  diskFull = false;
+  /**
+   * True if a write was slow recently. If all nodes have slow disks, they keep leading, or leadership would only
+   * circulate.
+   */
+  #slowDisk = false;
+  #slowUntilMs = 0;
+  readonly #clock: ClockSkewMonitor;
+
+  constructor(clock: ClockSkewMonitor) {
+    this.#clock = clock;
+  }
+
+  diskWasSlow(nowMs: number): void {
+    this.#slowDisk = true;
+    this.#slowUntilMs = nowMs + SLOW_DISK_MS;
+  }
+
+  tick(nowMs: number): void {
+    if (nowMs >= this.#slowUntilMs) this.#slowDisk = false;
+  }
+
+  /** True if other nodes should lead instead of this one. */
+  get isIneligible(): boolean {
+    return this.shuttingDown || this.diskFull || this.#slowDisk || this.#clock.reportedSkewed;
+  }
+}

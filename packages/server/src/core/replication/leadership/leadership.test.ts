@@ -1,0 +1,104 @@
+import { expect, test } from "vitest";
+import { type GroupId, groupId, type NodeId, nodeId, replicaId } from "../../base/index.ts";
+import type { RaftCore } from "../../raft/index.ts";
+import type { ClusterMap } from "../cluster/index.ts";
+import type { Replica } from "../replica/index.ts";
+import { ClockSkewMonitor } from "./clock-skew.ts";
+import { LeaderEligibility } from "./leader-eligibility.ts";
+import { Leadership } from "./leadership.ts";
+
+const G: GroupId = groupId(1);
+const nodes: readonly NodeId[] = [1, 2, 3].map((number) => nodeId(number.toString(16).padStart(40, "0")));
+
+interface World {
+  readonly replica: { leader: number; electing: boolean };
+  readonly up: Set<NodeId>;
+  readonly fitness: LeaderEligibility;
+  readonly campaigns: GroupId[];
+  readonly leadership: Leadership;
+}
+
+/** One node of a group with three members: the preferred leader, or another node chosen by position. */
+function preferred(leaves?: true, place = 0): World {
+  const replica = { group: G, id: replicaId(place + 1), leader: 0, electing: false, serves: true };
+  const up = new Set<NodeId>();
+  const campaigns: GroupId[] = [];
+  const fitness = new LeaderEligibility(new ClockSkewMonitor());
+  const members = nodes.map((node, at) => ({ node, replica: replicaId(at + 1), ...(at === 0 && { leaves }) }));
+  const leadership = new Leadership({
+    self: nodes[place] as NodeId,
+    raft: {
+      campaign: (group: GroupId) => campaigns.push(group),
+      forgetLeader: () => {
+        replica.leader = 0;
+      },
+    } as unknown as RaftCore,
+    map: { current: { shards: [{ group: G, replicas: members }] } as unknown as ClusterMap },
+    replicas: new Map([[G, replica as unknown as Replica]]),
+    hints: {
+      eligibility: fitness,
+      isUp: (node) => node === nodes[place] || up.has(node),
+      isSteady: () => true,
+      isIneligible: () => false,
+      abstains: () => false,
+    },
+  });
+  return { replica, up, fitness, campaigns, leadership };
+}
+
+test("the preferred replica campaigns as soon as a majority is reachable, and stops once there is a leader", () => {
+  const { replica, up, campaigns, leadership } = preferred();
+  leadership.campaignWherePreferred();
+  expect(campaigns).toEqual([]);
+  up.add(nodes[1] as NodeId);
+  leadership.campaignWherePreferred();
+  expect(campaigns).toEqual([G]);
+  replica.leader = 1;
+  leadership.campaignWherePreferred();
+  expect(campaigns).toEqual([G]);
+});
+
+test("a leaving replica does not campaign, and the next one is preferred", () => {
+  const { up, campaigns, leadership } = preferred(true);
+  up.add(nodes[1] as NodeId);
+  leadership.campaignWherePreferred();
+  expect(campaigns).toEqual([]);
+});
+
+test("the preferred replica does not campaign during a leadership transfer to another replica", () => {
+  const { replica, up, campaigns, leadership } = preferred();
+  up.add(nodes[1] as NodeId);
+  // The target of the transfer is campaigning: there is a new term and no leader.
+  replica.electing = true;
+  leadership.campaignWherePreferred();
+  expect(campaigns).toEqual([]);
+  replica.electing = false;
+  leadership.campaignWherePreferred();
+  expect(campaigns).toEqual([G]);
+});
+
+test("an ineligible node does not campaign, even if the map prefers it", () => {
+  const { up, fitness, campaigns, leadership } = preferred();
+  up.add(nodes[1] as NodeId);
+  fitness.diskFull = true;
+  leadership.campaignWherePreferred();
+  expect(campaigns).toEqual([]);
+  fitness.diskFull = false;
+  leadership.campaignWherePreferred();
+  expect(campaigns).toEqual([G]);
+});
+
+test("when a leader exits and no other node is eligible, they campaign one after the other", () => {
+  const ticksOf = (place: number): number => {
+    const { replica, up, fitness, campaigns, leadership } = preferred(undefined, place);
+    for (const node of nodes.slice(0, 2)) up.add(node);
+    fitness.diskFull = true;
+    replica.leader = 3;
+    leadership.nodeGone(nodes[2] as NodeId);
+    for (let ticks = 0; ; ticks += 1) {
+      if (campaigns.length > 0) return ticks;
+      leadership.tick(1);
+    }
+  };
+  expect(new Set([ticksOf(0), ticksOf(1)])).toEqual(new Set([2, 3]));
+});

@@ -1,0 +1,182 @@
+import { type GroupId, mark, type NodeId, type ReplicaId, TICK_MS } from "../../base/index.ts";
+import { type PeerProgress, type RaftCore, Role } from "../../raft/index.ts";
+import { type CurrentMap, membersOf, preferredLeader, type ReplicaInfo } from "../cluster/index.ts";
+import type { Replica } from "../replica/index.ts";
+import type { LeaderHints } from "./hints.ts";
+
+/** When a leader's process has exited, each follower waits for its rank times this delay before it campaigns. */
+const FAILOVER_RANK_DELAY_MS = 50;
+/** Interval at which a leader checks whether the preferred replica should lead instead. */
+const LEADER_BALANCE_TICKS = 40;
+
+/** The parts of the node that `Leadership` depends on. */
+export interface LeadershipDependencies {
+  readonly self: NodeId;
+  readonly raft: RaftCore;
+  readonly map: CurrentMap;
+  readonly replicas: ReadonlyMap<GroupId, Replica>;
+  /** What other nodes report about their eligibility to lead. */
+  readonly hints: Pick<LeaderHints, "isUp" | "isSteady" | "isIneligible" | "abstains" | "eligibility">;
+}
+
+/** Ticks between two campaigns to replace a leader whose process has exited. */
+const RETRY_TICKS = 3;
+const ATTEMPTS_MAX = 5;
+
+interface Failover {
+  readonly rank: number;
+  ticksLeft: number;
+  attemptsLeft: number;
+}
+
+/**
+ * Leader placement on top of Raft: fails over immediately when a leader's process has certainly exited, moves
+ * leadership to the replicas that the map prefers, and transfers leadership before a shutdown or when the disk is slow.
+ *
+ * Campaigning against a live leader only disrupts it. So fast failover is used only if the leader's address refuses
+ * connections. All other failures are left to Raft's election timeout.
+ */
+export class Leadership {
+  readonly #deps: LeadershipDependencies;
+  readonly #failovers: Map<GroupId, Failover> = new Map();
+
+  constructor(deps: LeadershipDependencies) {
+    this.#deps = deps;
+  }
+
+  /**
+   * Call when the node's process has exited. The groups that it led forget their leader and campaign in order of rank.
+   */
+  nodeGone(node: NodeId): void {
+    for (const replica of this.#deps.replicas.values()) {
+      if (replica.stopped !== undefined || replica.leads) continue;
+      const members = membersOf(this.#deps.map.current, replica.group);
+      const leader = members.find((member) => member.replica === replica.leader);
+      if (leader === undefined || leader.node !== node) continue;
+      this.#deps.raft.forgetLeader(replica.group);
+      const rank = this.#rank(members, replica, node);
+      const ticksLeft = Math.ceil((rank * FAILOVER_RANK_DELAY_MS) / TICK_MS);
+      this.#failovers.set(replica.group, { rank, ticksLeft, attemptsLeft: ATTEMPTS_MAX });
+      if (rank > 0) continue;
+      mark("failover: campaigns at once");
+      this.#deps.raft.campaign(replica.group);
+    }
+  }
+
+  /** Call when the link to a node has broken, so that messages in flight to it are lost. */
+  unreachable(node: NodeId): void {
+    for (const replica of this.#deps.replicas.values()) {
+      if (!replica.leads) continue;
+      const peer = membersOf(this.#deps.map.current, replica.group).find((member) => member.node === node);
+      if (peer === undefined) continue;
+      replica.transfers.unreachable(peer.replica);
+      this.#deps.raft.reportUnreachable(replica.group, peer.replica);
+    }
+  }
+
+  /**
+   * Returns the replica's position in the campaign order. The order is rotated by group, so that one survivor does not
+   * lead all groups.
+   */
+  #rank(members: readonly ReplicaInfo[], replica: Replica, gone: NodeId): number {
+    const living = members.filter(
+      ({ node }) => node !== gone && this.#deps.hints.isUp(node) && !this.#deps.hints.abstains(node, replica.group),
+    );
+    const own = living.findIndex((member) => member.replica === replica.id);
+    const rank = (own - (replica.group % living.length) + living.length) % living.length;
+    // An ineligible node campaigns last, but does campaign: an ineligible leader is better than none.
+    return this.#deps.hints.eligibility.isIneligible ? living.length + rank : rank;
+  }
+
+  /**
+   * Call at startup and when another node connects. Each preferred replica campaigns as soon as a majority of its group
+   * is reachable, which avoids waiting for an election timeout. If the group has a leader, the pre-vote fails
+   * harmlessly. The replica does not campaign during an election, because it could defeat the target of a leadership
+   * transfer.
+   */
+  campaignWherePreferred(): void {
+    if (this.#deps.hints.eligibility.isIneligible) return;
+    for (const replica of this.#deps.replicas.values()) {
+      if (!replica.serves || replica.leader !== 0 || replica.electing) continue;
+      const members = membersOf(this.#deps.map.current, replica.group);
+      const here = members.filter((member) => this.#deps.hints.isUp(member.node)).length;
+      const preferred = preferredLeader(this.#deps.map.current, replica.group);
+      if (preferred?.replica === replica.id && here * 2 > members.length) this.#deps.raft.campaign(replica.group);
+    }
+  }
+
+  /** `count` is the running number of the tick. */
+  tick(count: number): void {
+    for (const replica of this.#deps.replicas.values()) {
+      this.#tickFailover(replica);
+      // The Raft core would step down after an election timeout. A transfer avoids that period without a leader.
+      if (replica.role === Role.leader && !replica.serves) this.#handOver(replica);
+    }
+    if (count % LEADER_BALANCE_TICKS === 0) this.#balance();
+  }
+
+  #tickFailover(replica: Replica): void {
+    const failover = this.#failovers.get(replica.group);
+    if (failover === undefined) return;
+    if (replica.leader !== 0 || replica.stopped !== undefined || failover.attemptsLeft === 0) {
+      this.#failovers.delete(replica.group);
+      return;
+    }
+    failover.ticksLeft -= 1;
+    if (failover.ticksLeft > 0) return;
+    failover.attemptsLeft -= 1;
+    mark("failover: campaigns again");
+    failover.ticksLeft = RETRY_TICKS + failover.rank;
+    this.#deps.raft.campaign(replica.group);
+  }
+
+  /** Transfers each local leadership to the group's preferred replica, if that replica is up and caught up. */
+  #balance(): void {
+    for (const replica of this.#deps.replicas.values()) {
+      if (!replica.leads) continue;
+      const preferred = preferredLeader(this.#deps.map.current, replica.group);
+      if (preferred === undefined || preferred.node === this.#deps.self || !this.#deps.hints.isSteady(preferred.node))
+        continue;
+      if (this.#deps.hints.abstains(preferred.node, replica.group)) continue;
+      const progress = this.#deps.raft.progress(replica.group).find((peer) => peer.peer === preferred.replica);
+      if (progress?.recentActive !== true || progress.matched < replica.applied) continue;
+      mark("leadership: given to the preferred replica");
+      this.#deps.raft.transferLeader(replica.group, preferred.replica);
+    }
+  }
+
+  /**
+   * Starts a leadership transfer to the most up-to-date eligible member of each group that this node leads. Returns the
+   * number of transfers started, which excludes groups without an eligible member.
+   */
+  transferAll(): number {
+    let led = 0;
+    for (const replica of this.#deps.replicas.values()) {
+      if (replica.leads && this.#handOver(replica)) led += 1;
+    }
+    return led;
+  }
+
+  /** Returns false if no member can take over. */
+  #handOver(replica: Replica): boolean {
+    const transferTarget = this.#transferTarget(replica);
+    if (transferTarget === undefined) return false;
+    this.#deps.raft.transferLeader(replica.group, transferTarget);
+    return true;
+  }
+
+  #transferTarget(replica: Replica): ReplicaId | undefined {
+    let best: PeerProgress | undefined;
+    for (const peer of this.#deps.raft.progress(replica.group)) {
+      if (peer.peer === replica.id || !peer.recentActive) continue;
+      const member = membersOf(this.#deps.map.current, replica.group).find(
+        (candidate) => candidate.replica === peer.peer,
+      );
+      if (member === undefined || !this.#deps.hints.isUp(member.node) || this.#deps.hints.isIneligible(member.node))
+        continue;
+      if (this.#deps.hints.abstains(member.node, replica.group)) continue;
+      if (best === undefined || peer.matched > best.matched) best = peer;
+    }
+    return best?.peer;
+  }
+}

@@ -1,0 +1,54 @@
+import { expect, test } from "vitest";
+import { index, nodeId, TICK_MS } from "../../base/index.ts";
+import { HINT_TIMEOUT_MS, Quiescence, type QuiescenceState } from "./quiescence.ts";
+
+const [self, other, third] = ["a", "b", "c"].map((digit) => nodeId(digit.repeat(40))) as [
+  ReturnType<typeof nodeId>,
+  ReturnType<typeof nodeId>,
+  ReturnType<typeof nodeId>,
+];
+
+const leader: QuiescenceState = {
+  leads: true,
+  leaderHeardMs: Number.NEGATIVE_INFINITY,
+  heldByAll: index(5),
+  applied: index(5),
+  transfers: { running: false },
+};
+
+/** Ticks until `toMs`, while the given nodes keep sending hints. */
+function run(calm: Quiescence, fromMs: number, toMs: number, heard = [other, third], mayRest = true): void {
+  for (let nowMs = fromMs; nowMs <= toMs; nowMs += TICK_MS) {
+    for (const node of heard) calm.heard(node, nowMs);
+    calm.tick([self, other, third], self, mayRest, nowMs);
+  }
+}
+
+const rests = (calm: Quiescence, replica: QuiescenceState, nowMs: number): boolean =>
+  Number.isFinite(calm.quiesceAfterTicks(replica, nowMs));
+
+test("a leader becomes quiescent once all nodes have sent hints for a while and all followers are caught up", () => {
+  const calm = new Quiescence();
+  run(calm, 0, 1_000);
+  expect(rests(calm, leader, 1_000)).toBe(false);
+  run(calm, 1_000, 10_000);
+  expect(rests(calm, leader, 10_000)).toBe(true);
+  expect(rests(calm, { ...leader, applied: index(6) }, 10_000)).toBe(false);
+  expect(rests(calm, { ...leader, transfers: { running: true } }, 10_000)).toBe(false);
+  run(calm, 10_000, 12_000, [other]);
+  expect(rests(calm, leader, 12_000)).toBe(false);
+});
+
+test("a leader is never quiescent among nodes that do not support quiescence", () => {
+  const calm = new Quiescence();
+  run(calm, 0, 60_000, [other, third], false);
+  expect(rests(calm, leader, 60_000)).toBe(false);
+});
+
+test("a follower is quiescent while its leader sends hints, and before the leader is", () => {
+  const calm = new Quiescence();
+  run(calm, 0, 10_000);
+  const follower = { ...leader, leads: false, leaderHeardMs: 10_000 };
+  expect(calm.quiesceAfterTicks(follower, 10_000)).toBeLessThan(calm.quiesceAfterTicks(leader, 10_000));
+  expect(rests(calm, follower, 10_001 + HINT_TIMEOUT_MS)).toBe(false);
+});

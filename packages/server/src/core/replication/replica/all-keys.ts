@@ -1,0 +1,37 @@
+import { assert, SLOT_COUNT, type Slot } from "../../base/index.ts";
+import type { FoundKey, KeyCursor, Keyspace, Store } from "../../storage/store/index.ts";
+
+const LAST_SLOT = (SLOT_COUNT - 1) as Slot;
+/**
+ * These pages are larger than those of SCAN, because each page costs a visit to all unflushed rows while the shard's
+ * writes wait.
+ */
+const PAGE_KEYS = 10_000;
+
+/**
+ * Reads all keys of a database page by page. The caller must apply nothing meanwhile, so that the pages are of one
+ * moment. `endings` says that some keys may have a TTL. `isOver` returns true when the keys are no longer needed and
+ * the keyspace may be gone.
+ */
+export function readAllKeys(
+  store: Pick<Store, "keys">,
+  space: Keyspace,
+  {
+    database,
+    endings,
+    isOver,
+  }: { readonly database: number; readonly endings: boolean; readonly isOver: () => boolean },
+  done: (keys: readonly FoundKey[]) => void,
+): void {
+  const own = space.database(database);
+  assert(own !== undefined, "a database that has keys has a space for them");
+  const all: FoundKey[] = [];
+  const readOn = (behind: KeyCursor): void =>
+    store.keys(own, { after: behind, toSlot: LAST_SLOT, keysMax: PAGE_KEYS, withExpiries: endings }, (page) => {
+      if (page === undefined || isOver()) return;
+      for (const key of page.keys) all.push(key);
+      if (page.complete) done(all);
+      else readOn(page.upTo);
+    });
+  readOn({ slot: 0 as Slot, key: undefined });
+}

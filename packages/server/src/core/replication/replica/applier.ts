@@ -1,0 +1,178 @@
+import { assert, type Index, mark, index as toIndex } from "../../base/index.ts";
+import type { StateMachine } from "../../execution/state-machine/index.ts";
+import { type ConfState, type Entry, EntryKind } from "../../raft/index.ts";
+import type { Keyspace } from "../../storage/store/index.ts";
+import { ApplyQueue } from "./apply-queue.ts";
+import type { Batch } from "./batches.ts";
+import type { Proposals } from "./proposals.ts";
+import type { NodeServices, ReplicaView } from "./types.ts";
+
+/** Applies committed entries to one state machine, command by command. */
+export class Applier {
+  readonly #node: NodeServices;
+  readonly #replica: ReplicaView;
+  readonly #space: Keyspace;
+  readonly #machine: StateMachine;
+  readonly #proposals: Proposals;
+  readonly #queue: ApplyQueue;
+  /** The index of the entry that is being applied or was applied last, and its batch if this replica proposed it. */
+  #begun: Index = toIndex(0);
+  #batch: Batch | undefined;
+  /**
+   * A configuration change that the Raft core is about to apply. No later entry is applied before the core has
+   * answered.
+   */
+  #confChange: Entry | undefined;
+  /** The end of the current time slice. */
+  #untilMs = 0;
+
+  constructor(node: NodeServices, replica: ReplicaView, space: Keyspace, machine: StateMachine, proposals: Proposals) {
+    this.#node = node;
+    this.#replica = replica;
+    this.#space = space;
+    this.#machine = machine;
+    this.#proposals = proposals;
+    this.#queue = new ApplyQueue(node.store, space, machine, () => replica.wake());
+  }
+
+  /** The entries that have not been applied completely. */
+  get length(): number {
+    return this.#queue.length;
+  }
+
+  /** The remaining entries will probably have to read rows from the engine. */
+  get needsEngine(): boolean {
+    return this.#queue.length > 0 && this.#queue.misses;
+  }
+
+  prefetch(entry: Entry): void {
+    this.#queue.prefetch(entry);
+  }
+
+  push(entries: readonly Entry[]): void {
+    this.#queue.push(entries);
+  }
+
+  /** Stops applying entries to this state machine. */
+  close(): void {
+    this.#queue.close();
+  }
+
+  /**
+   * The Raft core has accepted a snapshot, which includes every queued entry. The core uses the snapshot's configuration from this
+   * moment on, while the old rows serve until the new ones are durable. A queued membership entry would change that newer
+   * configuration, so the queue is dropped now, including the rest of a partly applied entry.
+   */
+  supersede(): void {
+    // An iteration runs the Raft core before it applies entries, and the core answers commands before it reports a
+    // Ready.
+    assert(this.#confChange === undefined, "the core answers a membership change before it accepts a snapshot");
+    this.#queue.close();
+  }
+
+  /** Hands the remaining entries to the vote-only state machine that replaces this one. */
+  continueWith(machine: StateMachine): Applier {
+    const next = new Applier(this.#node, this.#replica, this.#space, machine, this.#proposals);
+    next.#begun = this.#begun;
+    next.#confChange = this.#confChange;
+    next.push(this.#queue.close());
+    return next;
+  }
+
+  /**
+   * Applies what can be applied now. Returns true if the time slice ended first. Throws a SherdError for an entry that
+   * cannot be decoded.
+   */
+  run(): boolean {
+    if (this.#queue.length === 0) return false;
+    const { env, store } = this.#node;
+    const startedMs = env.monotonicMs();
+    this.#untilMs = startedMs + this.#node.admission.limits.applyMs;
+    const usedUp = this.#run();
+    store.appliedFor(env.monotonicMs() - startedMs);
+    return usedUp;
+  }
+
+  #run(): boolean {
+    while (this.#confChange === undefined) {
+      // An entry can write far more than its own size: a few bytes of APPEND rewrite a whole value. A flush has begun
+      // long before the store is full, and its end wakes this replica.
+      if (this.#node.store.full && this.#queue.length > 0) {
+        mark("replica: applying waits for a flush");
+        return false;
+      }
+      const entry = this.#queue.next();
+      if (entry === undefined) return false;
+      // Entries can be a lot of work, so heartbeats and the node's other replicas run between time slices.
+      if (this.#apply(entry) && (this.#queue.length === 0 || !this.#isLate())) continue;
+      if (this.#queue.next() === undefined) return false;
+      this.#replica.wake();
+      return true;
+    }
+    return false;
+  }
+
+  readonly #isLate = (): boolean => this.#node.env.monotonicMs() >= this.#untilMs;
+
+  /** Returns false if the entry is incomplete, because a command waits for rows or the time slice has ended. */
+  #apply(entry: Entry): boolean {
+    const { group } = this.#replica;
+    // The batch is looked up only once, when the entry begins.
+    if (this.#begun !== entry.index) this.#batch = this.#batchAt(entry);
+    this.#begun = entry.index;
+    if (entry.kind !== EntryKind.normal) {
+      // The index and the configuration must change atomically. A crash in between would repeat or skip the change.
+      this.#confChange = entry;
+      this.#node.raft.applyConfChange(group, entry);
+      this.#replica.wake();
+      return true;
+    }
+    if (entry.data.length === 0) this.#machine.applied.advance(entry.index, entry.term);
+    else if (!this.#applyCommands(entry)) return false;
+    this.#applied(entry);
+    return true;
+  }
+
+  #applyCommands(entry: Entry): boolean {
+    const { applied } = this.#machine;
+    const { done } = applied;
+    try {
+      const missing = this.#machine.apply(entry, this.#batch, this.#isLate);
+      if (missing === undefined) return true;
+      if (applied.done > done) this.#queue.progressed();
+      const { keysNeeded } = this.#machine;
+      if (keysNeeded !== undefined) this.#queue.waitForKeys(keysNeeded);
+      if (missing.length > 0) this.#queue.wait(missing);
+      else if (keysNeeded === undefined) mark("replica: others have their turn within an entry");
+      return false;
+    } finally {
+      // This also runs if the next command cannot be decoded, because the earlier ones have been applied.
+      if (applied.done > done) this.#space.applied(applied.index);
+    }
+  }
+
+  #applied(entry: Entry): void {
+    this.#batch = undefined;
+    this.#queue.applied(entry.index);
+    this.#space.applied(entry.index);
+    this.#proposals.applied();
+  }
+
+  #batchAt(entry: Entry): Batch | undefined {
+    const { own, lost } = this.#proposals.at(entry);
+    if (lost.length > 0) mark("replica: lost batch taken back");
+    if (lost.length > 0) this.#node.reroute(this.#replica.group, lost);
+    return own;
+  }
+
+  /** The Raft core has applied the configuration change. Returns its index, or undefined if none was pending. */
+  changed(confState: ConfState): Index | undefined {
+    const entry = this.#confChange;
+    if (entry === undefined) return undefined;
+    this.#confChange = undefined;
+    this.#machine.applied.confState = confState;
+    this.#machine.applied.advance(entry.index, entry.term);
+    this.#applied(entry);
+    return entry.index;
+  }
+}

@@ -1,0 +1,155 @@
+import { expect, test } from "vitest";
+import { index, PREFETCH_ENTRIES, SherdError, slot, term } from "../../base/index.ts";
+import type { StateMachine } from "../../execution/state-machine/index.ts";
+import { type Entry, EntryKind } from "../../raft/index.ts";
+import type { FoundKey, KeyPage, Keyspace, RowKey } from "../../storage/store/index.ts";
+import { ApplyQueue } from "./apply-queue.ts";
+
+const key = (name: string): RowKey => ({ slot: slot(0), key: name });
+const entry = (at: number): Entry => ({
+  index: index(at),
+  term: term(1),
+  kind: EntryKind.normal,
+  data: new Uint8Array([1]),
+});
+
+const found = (name: string): FoundKey => ({ slot: slot(0), key: name, expiresAtMs: 0 });
+
+/** Which rows are pinned, and how often; fetches are answered when the test says so, the oldest first. */
+class World {
+  readonly pinned: Map<string, number> = new Map();
+  readonly answers: (() => void)[] = [];
+  /** Pages of keys that were asked for. */
+  readonly pages: ((page: KeyPage) => void)[] = [];
+  keys = "";
+  ready = 0;
+  /** What the state machine says that entries will want. */
+  wanted: readonly RowKey[] = [];
+  /** How often it was asked. */
+  looked = 0;
+  readonly queue: ApplyQueue;
+
+  constructor() {
+    const space = {
+      database: () => space,
+      fetch: (keys: readonly RowKey[], done: (pins: { release(): void }) => void) => {
+        this.answers.push(() => {
+          for (const { key: name } of keys) this.#count(name, 1);
+          done({ release: () => keys.forEach(({ key: name }) => this.#count(name, -1)) });
+        });
+      },
+    };
+    const store = {
+      keys: (_: unknown, __: unknown, done: (page: KeyPage) => void) => this.pages.push(done),
+    };
+    const machine = {
+      keyspace: { expiringKeys: 0 },
+      takeKeys: (_: number, keys: readonly FoundKey[]) => void (this.keys = keys.map((one) => one.key).join(" ")),
+      ahead: () => {
+        this.looked += 1;
+        return this.wanted;
+      },
+    };
+    this.queue = new ApplyQueue(store, space as unknown as Keyspace, machine as unknown as StateMachine, () => {
+      this.ready += 1;
+    });
+  }
+
+  #count(name: string, by: 1 | -1): void {
+    const count = (this.pinned.get(name) ?? 0) + by;
+    if (count === 0) this.pinned.delete(name);
+    else this.pinned.set(name, count);
+  }
+
+  get held(): string {
+    return [...this.pinned.keys()].join(" ");
+  }
+}
+
+test("an entry whose command waits for rows holds back those behind it, until they have come", () => {
+  const world = new World();
+  world.queue.push([entry(1), entry(2)]);
+  expect(world.queue.next()?.index).toBe(1);
+  world.queue.wait([key("a")]);
+  expect(world.queue.next()).toBeUndefined();
+  world.answers.shift()?.();
+  expect(world.ready).toBe(1);
+  expect(world.queue.next()?.index).toBe(1);
+  world.queue.applied(index(1));
+  expect(world.queue.next()?.index).toBe(2);
+});
+
+test("what a command misses gathers until it is done: rows that do not fit into the cache together would evict each other", () => {
+  const world = new World();
+  world.queue.push([entry(1)]);
+  world.queue.wait([key("a")]);
+  world.answers.shift()?.();
+  world.queue.wait([key("b")]);
+  world.answers.shift()?.();
+  expect(world.held).toBe("a b");
+  world.queue.progressed();
+  expect(world.held).toBe("");
+  world.queue.wait([key("c")]);
+  world.answers.shift()?.();
+  expect(world.held).toBe("c");
+  world.queue.applied(index(1));
+  expect(world.held).toBe("");
+});
+
+test("entries are looked at when they are appended only while rows are missing, and their rows stay until they are applied", () => {
+  const world = new World();
+  world.queue.prefetch(entry(1));
+  expect(world.looked).toBe(0);
+  world.queue.push([entry(1)]);
+  world.queue.wait([key("a")]);
+  world.wanted = [key("b")];
+  world.queue.prefetch(entry(2));
+  world.answers.splice(0).forEach((answer) => answer());
+  world.queue.applied(index(1));
+  expect(world.held).toBe("b");
+  world.queue.push([entry(2)]);
+  world.queue.applied(index(2));
+  expect(world.held).toBe("");
+
+  world.wanted = [];
+  world.looked = 0;
+  for (let at = 3; at < 3 + 2 * PREFETCH_ENTRIES; at += 1) world.queue.prefetch(entry(at));
+  expect(world.looked).toBe(PREFETCH_ENTRIES);
+});
+
+test("a queue that was closed keeps nothing pinned, whenever the rows come, and gives back what is not wholly applied", () => {
+  const world = new World();
+  world.queue.push([entry(1), entry(2)]);
+  world.queue.wait([key("a")]);
+  world.wanted = [key("b")];
+  world.queue.prefetch(entry(2));
+  world.answers.shift()?.();
+  expect(world.held).toBe("a");
+  expect(world.queue.close().map((each) => each.index)).toEqual([1, 2]);
+  world.answers.shift()?.();
+  expect(world.held).toBe("");
+});
+
+test("an entry that cannot be read is nobody's trouble before it is to be applied: perhaps it is never committed", () => {
+  const world = new World();
+  world.queue.wait([key("a")]);
+  Object.defineProperty(world, "wanted", {
+    get: () => {
+      throw new SherdError("SHERD_ENTRY_UNREADABLE", "shard 1, index 2: version 9.");
+    },
+  });
+  world.queue.prefetch(entry(2));
+  expect(world.looked).toBe(1);
+});
+
+test("a command that wants all keys waits for every page of them, and holds back what is behind it", () => {
+  const world = new World();
+  world.queue.push([entry(1)]);
+  world.queue.waitForKeys(0);
+  expect(world.queue.next()).toBeUndefined();
+  const upTo = { slot: slot(0), key: "b" };
+  world.pages.shift()?.({ keys: [found("a"), found("b")], complete: false, upTo });
+  expect(world.queue.next()).toBeUndefined();
+  world.pages.shift()?.({ keys: [found("c")], complete: true, upTo });
+  expect([world.keys, world.ready, world.queue.next()?.index]).toEqual(["a b c", 1, 1]);
+});

@@ -1,0 +1,247 @@
+import { expect, test } from "vitest";
+import { inAnySlots, latin1, latin1Bytes, type Slot, slot } from "../../base/index.ts";
+import {
+  type BlockingRequest,
+  commandByName,
+  type Reply,
+  type RowChange,
+  type RowEdit,
+} from "../../execution/commands/index.ts";
+import { Rows } from "../../execution/commands/testing/rows.ts";
+import { decodeKeyOffer, encodeKeyWait, type StateMachine } from "../../execution/state-machine/index.ts";
+import { BlockedClients, KEY_WAIT_MS } from "./blocked-clients.ts";
+
+/** Rows that tell which keys are written, as a machine does. */
+class WatchedRows extends Rows {
+  written: (at: Slot, key: Uint8Array) => void = () => undefined;
+
+  override change(changes: readonly RowChange[]): void {
+    super.change(changes);
+    for (const { slot: at, key } of changes) this.written(at, key);
+  }
+
+  override editRow(at: Slot, key: Uint8Array, edit: RowEdit): void {
+    super.editRow(at, key, edit);
+    this.written(at, key);
+  }
+}
+
+class Leader {
+  nowMs = 0;
+  reads = 0;
+  readonly rows: WatchedRows = new WatchedRows();
+  readonly #said: string[] = [];
+  readonly waits: BlockedClients = new BlockedClients({ monotonicMs: () => this.nowMs }, () => {
+    const read: StateMachine["reads"]["run"] = ({ run }, at, args) => {
+      this.reads += 1;
+      return run?.(this.rows, at, args) as Reply;
+    };
+    return { watchKeys: () => undefined, reads: { run: read } } as unknown as StateMachine;
+  });
+
+  constructor() {
+    this.rows.written = (at, key) => this.waits.written(at, key);
+  }
+
+  /** What was said since the last time: who should send which command now, or has to ask again. */
+  get said(): string[] {
+    return this.#said.splice(0);
+  }
+
+  ask(name: string, line: string, waitedMs = 0, leftMs?: number): void {
+    const [command = "", ...args] = line.split(" ").map(latin1Bytes);
+    const blocking = commandByName(command as Uint8Array)?.blocks?.(args) as BlockingRequest;
+    this.waits.add(inAnySlots(slot(0)), encodeKeyWait(blocking, waitedMs, leftMs), (reply) => {
+      const told = decodeKeyOffer(reply);
+      const sent = told === undefined ? ["again"] : blocking.from(told.at, told.most).map(latin1);
+      this.#said.push(`${name}: ${sent.join(" ")}`);
+    });
+  }
+
+  /** One command, or a transaction; then whoever waits is told. */
+  run(...lines: readonly string[]): string[] {
+    for (const line of lines) this.rows.ask(line);
+    if (this.waits.isHit) this.waits.look(lines.length === 1 && /^(b|xread)/.test(lines[0] as string));
+    this.waits.applied();
+    return this.said;
+  }
+}
+
+test("who waits longest is told first, and the next one when that has taken its element", () => {
+  const leader = new Leader();
+  leader.ask("second", "blpop k 0", 5_000);
+  leader.ask("third", "blpop k 0");
+  leader.ask("first", "blpop k 0", 9_000);
+  expect(leader.run("rpush k a b")).toEqual(["first: k 0"]);
+  expect(leader.run("rpush other c")).toEqual([]);
+  expect(leader.run("rpush k d")).toEqual([]);
+  expect(leader.run("blpop k 0")).toEqual(["second: k 0"]);
+  expect(leader.run("blpop k 0")).toEqual(["third: k 0"]);
+  expect(leader.run("blpop k 0")).toEqual([]);
+});
+
+test("a transaction is shared out as a whole: by the keys in the order in which it wrote them", () => {
+  const leader = new Leader();
+  leader.ask("both", "blpop one two 0");
+  leader.ask("one", "blpop one 0");
+  expect(leader.run("rpush two a", "rpush one b")).toEqual(["both: two 0", "one: one 0"]);
+});
+
+test("who is given an element that others take theirs before is told of no other key", () => {
+  const leader = new Leader();
+  leader.ask("one", "blpop one 0");
+  leader.ask("both", "blpop two one 0");
+  expect(leader.run("rpush one a b", "rpush two c")).toEqual(["one: one 0"]);
+  expect(leader.run("blpop one 0")).toEqual(["both: one 0"]);
+});
+
+test("who was given an element that somebody else takes is told of another key that has one", () => {
+  const leader = new Leader();
+  leader.ask("one", "blpop one 0");
+  leader.ask("both", "blpop one two 0");
+  expect(leader.run("rpush one a b")).toEqual(["one: one 0"]);
+  expect(leader.run("rpush two c")).toEqual([]);
+  expect(leader.run("lpop one")).toEqual(["both: two 0"]);
+});
+
+test("who takes several is given what is there, and the next one the rest", () => {
+  const leader = new Leader();
+  leader.ask("two", "blmpop 0 2 other k left count 2");
+  leader.ask("all", "blmpop 0 1 k right count 9");
+  expect(leader.run("rpush k a b c d e")).toEqual(["two: 0 1 k left COUNT 2"]);
+  expect(leader.run("blmpop 0 1 k left count 2")).toEqual(["all: 0 1 k right COUNT 3"]);
+});
+
+test("what somebody else takes is not kept for those who were not told yet", () => {
+  const leader = new Leader();
+  for (const name of ["one", "two", "three"]) leader.ask(name, "bzpopmin k 0");
+  expect(leader.run("zadd k 1 a 2 b")).toEqual(["one: k 0"]);
+  expect(leader.run("zrem k b")).toEqual([]);
+  expect(leader.run("bzpopmin k 0")).toEqual([]);
+  expect(leader.run("zadd k 1 a 2 b")).toEqual(["two: k 0"]);
+});
+
+test("whoever was told and takes nothing does not keep the others waiting", () => {
+  const leader = new Leader();
+  leader.run("rpush k a");
+  leader.ask("gone", "blpop k 0");
+  leader.nowMs = 1_900;
+  leader.ask("other", "blpop k 0");
+  expect(leader.said).toEqual(["gone: k 0"]);
+  leader.nowMs = 2_500;
+  leader.waits.tick(leader.nowMs);
+  expect(leader.said).toEqual(["other: k 0"]);
+});
+
+test("whoever was told and has gone passes it on at once, to one for each", () => {
+  const leader = new Leader();
+  for (const name of ["gone", "gone too", "third", "fourth"]) leader.ask(name, "blpop k 0");
+  expect(leader.run("rpush k a")).toEqual(["gone: k 0"]);
+  leader.ask("passed", "blpop k 0", 0, 0);
+  expect(leader.said.sort()).toEqual(["gone too: k 0", "passed: again"]);
+  leader.ask("passed", "blpop k 0", 0, 0);
+  expect(leader.said.sort()).toEqual(["passed: again", "third: k 0"]);
+  expect(leader.run("del k")).toEqual([]);
+  leader.ask("passed", "blpop k 0", 0, 0);
+  expect(leader.said).toEqual(["passed: again"]);
+});
+
+test("whose time is over is not told before those who still wait", () => {
+  const leader = new Leader();
+  leader.ask("over", "blpop k 0", 900, 100);
+  leader.ask("waits", "blpop k 0");
+  leader.nowMs = 100;
+  leader.waits.tick(leader.nowMs);
+  expect(leader.run("rpush k a")).toEqual(["over: again", "waits: k 0"]);
+});
+
+test("who asks again while others take theirs is still the next one", () => {
+  const leader = new Leader();
+  for (const name of ["one", "two", "three"]) leader.ask(name, "blpop k 0");
+  expect(leader.run("rpush k a b")).toEqual(["one: k 0"]);
+  leader.nowMs = KEY_WAIT_MS;
+  leader.waits.tick(leader.nowMs);
+  expect(leader.said).toEqual(["two: again", "three: again"]);
+  leader.ask("three", "blpop k 0", KEY_WAIT_MS - 1);
+  leader.ask("two", "blpop k 0", KEY_WAIT_MS);
+  expect(leader.run("blpop k 0")).toEqual(["two: k 0"]);
+});
+
+test("a node is answered in time, and when its leader is none any more", () => {
+  const leader = new Leader();
+  leader.ask("late", "blpop k 0");
+  leader.nowMs = KEY_WAIT_MS;
+  leader.ask("new", "blpop k 0");
+  leader.waits.tick(leader.nowMs);
+  expect(leader.said).toEqual(["late: again"]);
+  leader.waits.giveUp();
+  expect(leader.said).toEqual(["new: again"]);
+});
+
+test("of a stream all are told who read it, and of each group one", () => {
+  const leader = new Leader();
+  leader.run("xgroup create s g $ mkstream");
+  leader.run("xgroup create s h $");
+  for (const name of ["one", "two"]) leader.ask(name, "xread block 0 streams s 0-5");
+  leader.ask("late", "xread block 0 streams s 9-0");
+  for (const name of ["g1", "g2"]) leader.ask(name, `xreadgroup group g ${name} block 0 streams s >`);
+  leader.ask("h1", "xreadgroup group h h1 block 0 streams s >");
+  const told = (names: string[]): string[] => names.map((line) => line.split(":")[0] as string).sort();
+  // It changes, and has nothing for them.
+  expect(leader.run("xgroup createconsumer s g other")).toEqual([]);
+  expect(told(leader.run("xadd s 0-5 f v"))).toEqual(["g1", "h1"]);
+  expect(leader.run("xreadgroup group g g1 streams s >")).toEqual([]);
+  expect(told(leader.run("xadd s 1-0 f v"))).toEqual(["g2", "one", "two"]);
+  leader.ask("gone", "xreadgroup group h h2 block 0 streams s >");
+  leader.run("xgroup setid s h $");
+  leader.ask("removed", "xreadgroup group h h3 block 0 streams s >");
+  expect(told(leader.run("xgroup destroy s h"))).toEqual(["removed"]);
+});
+
+test("each command that adds entries wakes a consumer, which takes those of this command", () => {
+  const leader = new Leader();
+  leader.run("xgroup create s g $ mkstream");
+  const wait = (name: string, options = ""): void =>
+    leader.ask(name, `xreadgroup group g ${name} ${options}block 0 streams s >`);
+  for (const name of ["a", "b"]) wait(name);
+  wait("c", "count 2 ");
+  wait("d", "count 50 ");
+  const taken = (name: string, count: number, options = ""): string =>
+    `${name}: group g ${name} ${options}block 0 COUNT ${count} STREAMS s >`;
+  expect(leader.run("xadd s 1 f v")).toEqual([taken("a", 1)]);
+  expect(leader.run("xadd s 2 f v", "xadd s 3 f v")).toEqual([taken("b", 2)]);
+  expect(leader.run("xadd s 4 f v", "xadd s 5 f v", "xadd s 6 f v")).toEqual([
+    taken("c", 2, "count 2 "),
+    taken("d", 1, "count 50 "),
+  ]);
+});
+
+test("keys that are waited for do not make writes of others slower", () => {
+  const leader = new Leader();
+  for (let at = 0; at < 1_000; at += 1) leader.ask(`${at}`, `blpop k${at} 0`);
+  leader.reads = 0;
+  for (let at = 0; at < 50; at += 1) leader.run(`rpush other${at} a`);
+  expect(leader.reads).toBe(0);
+  expect(leader.run("rpush k7 a")).toEqual(["7: k7 0"]);
+  expect(leader.reads).toBe(1);
+});
+
+/** So many clients wait, and half as many elements arrive at once: the processor time for each until all are taken, or it is too much. */
+function microsPerTake(clients: number, keys: string, most = Number.POSITIVE_INFINITY): number {
+  const leader = new Leader();
+  for (let at = 0; at < clients; at += 1) leader.ask(`${at}`, `blpop ${keys} 0`);
+  const elements = clients / 2;
+  const began = process.cpuUsage();
+  const micros = (): number => process.cpuUsage(began).user / elements;
+  const told = leader.run(`rpush k${" a".repeat(elements)}`);
+  for (let taken = 0; taken < elements && micros() < most; taken += 1) told.push(...leader.run("blpop k 0"));
+  const spent = micros();
+  if (spent < most) expect(told).toEqual(Array.from({ length: elements }, (_, at) => `${at}: k 0`));
+  return spent;
+}
+
+test.each(["k", "j k l"])("a client is served about as fast when thousands wait for %s", (keys) => {
+  const few = Array.from({ length: 20 }, () => microsPerTake(250, keys)).sort((one, other) => one - other);
+  const most = 10 * (few[10] as number);
+  expect(microsPerTake(5_000, keys, most)).toBeLessThan(most);
+});

@@ -1,0 +1,301 @@
+import { COMMAND_WORK_BYTES_MAX, hashSlotOf, latin1, latin1Bytes, type Slot } from "../../base/index.ts";
+import type { Env } from "../../env/index.ts";
+import {
+  type CommandSpec,
+  commandByName,
+  entriesReady,
+  integer,
+  NOT_RESIDENT,
+  type Reply,
+  servesAllWaiters,
+} from "../../execution/commands/index.ts";
+import {
+  type BlockingKey,
+  decodeKeyWait,
+  encodeKeyOffer,
+  type KeyWatch,
+  type StateMachine,
+} from "../../execution/state-machine/index.ts";
+import { RowKind } from "../../storage/store/index.ts";
+import { isBefore, type QueuedClient, WaitQueue } from "./wait-queue.ts";
+
+/**
+ * A long poll is answered after this time even if no key is ready, and the node polls again. That notices clients that
+ * have gone, and keeps the request from looking lost.
+ */
+export const KEY_WAIT_MS = 1_000;
+/** A client that was offered elements must take them within this time. Then they are offered to other clients. */
+const TAKE_MS = 2_000;
+
+const FOR_ALL = Number.POSITIVE_INFINITY;
+const NOT_YET = integer(0);
+const LLEN = commandByName(latin1Bytes("llen")) as CommandSpec;
+const ZCARD = commandByName(latin1Bytes("zcard")) as CommandSpec;
+
+interface Waiter extends QueuedClient {
+  readonly untilMs: number;
+  readonly keys: readonly WaitedKey[];
+  readonly done: (reply: Reply) => void;
+  /**
+   * The key that has elements for this client once earlier clients have taken theirs. Until then no other key is
+   * offered to it.
+   */
+  from: WaitedKey | undefined;
+}
+
+/** Elements that have been offered to one client. They are offered to no other until they are taken. */
+interface Share {
+  most: number;
+  readonly toldMs: number;
+}
+
+interface WaitedKey extends BlockingKey {
+  readonly name: string;
+  readonly kind: number;
+  /** The clients for which none of their keys has an element yet. */
+  readonly waiters: WaitQueue<Waiter>;
+  /** The clients for which this key has elements once earlier clients have taken theirs. */
+  readonly next: WaitQueue<Waiter>;
+  /** The open offers in the order in which they are taken, and their sum. */
+  readonly shares: Share[];
+  shared: number;
+  /** The number of elements that the key had when it was last checked. */
+  count: number;
+}
+
+/**
+ * The clients that are blocked on keys, at the leader. After each command that writes such keys, their elements are
+ * offered as Redis would serve them: in the order in which the keys were written and the clients blocked, whichever
+ * nodes the clients use. A blocked client is only a long-running read. Nothing about it is logged, and a new leader
+ * learns of it when its node polls again.
+ */
+export class BlockedClients implements KeyWatch {
+  readonly #machine: () => StateMachine;
+  readonly #keys: Map<string, WaitedKey> = new Map();
+  /** The same keys by name alone, and their number in each hash slot. */
+  readonly #named: Map<string, Set<WaitedKey>> = new Map();
+  readonly #slots: Map<Slot, number> = new Map();
+  readonly #waiters: Set<Waiter> = new Set();
+  #asked = 0;
+  /** The keys that the last command has written, in order. */
+  readonly #written: Set<WaitedKey> = new Set();
+  /** Keys that were not written but may now have elements for other clients. */
+  readonly #freed: Set<WaitedKey> = new Set();
+  /** Replies are held back while an entry is being applied. */
+  #answers: { readonly waiter: Waiter; readonly reply: Reply }[] = [];
+  readonly #env: Pick<Env, "monotonicMs">;
+
+  constructor(env: Pick<Env, "monotonicMs">, machine: () => StateMachine) {
+    this.#env = env;
+    this.#machine = machine;
+  }
+
+  add(given: Slot, args: readonly Uint8Array[], done: (reply: Reply) => void): void {
+    const nowMs = this.#env.monotonicMs();
+    const { kind, waitedMs, leftMs, most, keys } = decodeKeyWait(given, args);
+    const waited = keys.map((key) => this.#keyOf(key, kind));
+    this.#machine().watchKeys(this);
+    if (leftMs === 0) {
+      // A client has gone or could not take its offer, so the offer goes to the next client.
+      for (const key of waited) this.#dropFirst(key);
+      done(NOT_YET);
+    } else {
+      // A client whose timeout has passed would be first in the queue and take nothing.
+      const untilMs = nowMs + Math.min(KEY_WAIT_MS, leftMs);
+      this.#asked += 1;
+      const sinceMs = nowMs - waitedMs;
+      const waiter: Waiter = { sinceMs, number: this.#asked, most, untilMs, keys: waited, done, from: undefined };
+      this.#waiters.add(waiter);
+      for (const { waiters } of waited) waiters.add(waiter);
+    }
+    for (const key of waited) this.#freed.add(key);
+    this.#shareFreed(nowMs);
+    this.#answer();
+  }
+
+  #keyOf({ slot, key, mark }: BlockingKey, kind: number): WaitedKey {
+    const name = `${kind} ${slot} ${key.length} ${latin1(key)}${mark === undefined ? "" : latin1(mark)}`;
+    const known = this.#keys.get(name);
+    if (known !== undefined) return known;
+    const kept = { slot, key: key.slice(), mark: mark?.slice() };
+    const queues = { waiters: new WaitQueue<Waiter>(), next: new WaitQueue<Waiter>() };
+    const waited: WaitedKey = { ...kept, name, kind, ...queues, shares: [], shared: 0, count: 0 };
+    this.#keys.set(name, waited);
+    const named = this.#named.get(latin1(key));
+    if (named === undefined) this.#named.set(latin1(key), new Set([waited]));
+    else named.add(waited);
+    const hashSlot = hashSlotOf(slot);
+    this.#slots.set(hashSlot, (this.#slots.get(hashSlot) ?? 0) + 1);
+    return waited;
+  }
+
+  #forget(waited: WaitedKey): void {
+    this.#keys.delete(waited.name);
+    const name = latin1(waited.key);
+    const named = this.#named.get(name);
+    named?.delete(waited);
+    if (named?.size === 0) this.#named.delete(name);
+    const hashSlot = hashSlotOf(waited.slot);
+    const others = (this.#slots.get(hashSlot) ?? 0) - 1;
+    if (others > 0) this.#slots.set(hashSlot, others);
+    else this.#slots.delete(hashSlot);
+  }
+
+  /** Allocates nothing unless a client is blocked on a key of the same slot. */
+  written(slot: Slot, key: Uint8Array): void {
+    if (!this.#slots.has(hashSlotOf(slot))) return;
+    for (const waited of this.#named.get(latin1(key)) ?? []) this.#written.add(waited);
+  }
+
+  allWritten(): void {
+    for (const waited of this.#keys.values()) this.#written.add(waited);
+  }
+
+  get isHit(): boolean {
+    return this.#written.size > 0;
+  }
+
+  look(isTake: boolean): void {
+    const nowMs = this.#env.monotonicMs();
+    for (const key of this.#written) this.#shareOut(key, isTake, nowMs);
+    this.#written.clear();
+    this.#shareFreed(nowMs);
+  }
+
+  /** A client that gets an offer from one key frees its other keys, so the set may grow during this loop. */
+  #shareFreed(nowMs: number): void {
+    for (const key of this.#freed) {
+      this.#freed.delete(key);
+      this.#shareOut(key, false, nowMs);
+    }
+  }
+
+  /**
+   * `isTake` says that a blocking command wrote the key, so it has taken the first offer if the key has shrunk. Only
+   * clients whose situation has changed are touched, because thousands may be blocked on one key and this runs for
+   * every element taken.
+   */
+  #shareOut(key: WaitedKey, isTake: boolean, nowMs: number): void {
+    const { waiters, next, shares } = key;
+    const count = this.#countOf(key);
+    // BLMOVE may push the element back onto the same list.
+    if (isTake && (count < key.count || (count === key.count && key.kind === RowKind.list))) this.#dropFirst(key);
+    key.count = count;
+    if (count === FOR_ALL || (key.mark !== undefined && servesAllWaiters(key.mark))) {
+      // Every XREAD client gets all new entries.
+      for (let { first } = waiters; first !== undefined && count > 0; { first } = waiters)
+        this.#tell(first, key, count);
+      return;
+    }
+    this.#cut(key);
+    const left = count - key.shared;
+    for (let { first } = waiters; first !== undefined; { first } = waiters) {
+      // A client may have arrived that has waited longer than those that are next.
+      if (next.most >= left && (next.last === undefined || isBefore(next.last, first))) break;
+      for (const { waiters: others } of first.keys) others.delete(first);
+      first.from = key;
+      next.add(first);
+    }
+    for (let { last } = next; last !== undefined && next.most - last.most >= left; { last } = next) {
+      next.delete(last);
+      last.from = undefined;
+      for (const other of last.keys) {
+        other.waiters.add(last);
+        if (other !== key && other.count > 0) this.#freed.add(other);
+      }
+    }
+    for (let { first } = next; first !== undefined; { first } = next) {
+      // A list's elements are ordered, so they are offered to one client at a time. Consumers of a group may take
+      // theirs concurrently.
+      if (shares.length > 0 && key.kind !== RowKind.stream) return;
+      const most = Math.min(first.most, count - key.shared);
+      shares.push({ most, toldMs: nowMs });
+      key.shared += most;
+      this.#tell(first, key, most);
+    }
+  }
+
+  /** Other commands may have removed elements that were on offer. The latest offers shrink or disappear. */
+  #cut(key: WaitedKey): void {
+    for (let last = key.shares.at(-1); last !== undefined && key.shared > key.count; last = key.shares.at(-1)) {
+      const less = Math.min(last.most, key.shared - key.count);
+      last.most -= less;
+      key.shared -= less;
+      if (last.most === 0) key.shares.pop();
+    }
+  }
+
+  #dropFirst(key: WaitedKey): void {
+    key.shared -= key.shares.shift()?.most ?? 0;
+  }
+
+  /**
+   * How many elements the key has for its blocked clients. FOR_ALL means that each of them gets a reply, if only an
+   * error.
+   */
+  #countOf({ kind, slot, key, mark }: WaitedKey): number {
+    const spec = mark !== undefined ? entriesReady : kind === RowKind.list ? LLEN : ZCARD;
+    const args = mark === undefined ? [key] : [key, mark];
+    const reply = this.#machine().reads.run(spec, slot, args, 0, COMMAND_WORK_BYTES_MAX, 0);
+    const isShared = mark === undefined || !servesAllWaiters(mark);
+    // A value that is not in memory may have elements. The woken client finds out.
+    if (reply === NOT_RESIDENT) return isShared ? 1 : FOR_ALL;
+    if (reply.type === "integer") return Number(reply.value);
+    // If the group or the stream is gone, its consumers are woken. Other clients stay blocked while the key has another
+    // type.
+    return mark !== undefined && isShared ? FOR_ALL : 0;
+  }
+
+  #tell(waiter: Waiter, key: WaitedKey, most: number): void {
+    this.#end(waiter, encodeKeyOffer({ at: waiter.keys.indexOf(key), most }));
+  }
+
+  #end(waiter: Waiter, reply: Reply): void {
+    for (const { waiters } of waiter.keys) waiters.delete(waiter);
+    waiter.from?.next.delete(waiter);
+    this.#waiters.delete(waiter);
+    this.#answers.push({ waiter, reply });
+  }
+
+  #answer(): void {
+    if (this.#answers.length === 0) return;
+    const answers = this.#answers;
+    this.#answers = [];
+    for (const { waiter, reply } of answers) waiter.done(reply);
+  }
+
+  /** Sends the replies that were held back while entries were applied. */
+  applied(): void {
+    this.#answer();
+  }
+
+  tick(nowMs: number): void {
+    if (this.#keys.size === 0) return;
+    for (const waiter of this.#waiters) {
+      if (nowMs < waiter.untilMs) continue;
+      this.#end(waiter, NOT_YET);
+      if (waiter.from !== undefined) this.#freed.add(waiter.from);
+    }
+    for (const key of this.#keys.values()) {
+      for (let [first] = key.shares; first !== undefined && nowMs - first.toldMs >= TAKE_MS; [first] = key.shares) {
+        this.#dropFirst(key);
+        this.#freed.add(key);
+      }
+    }
+    this.#shareFreed(nowMs);
+    for (const key of this.#keys.values()) {
+      if (key.shares.length === 0 && key.next.first === undefined && key.waiters.first === undefined) this.#forget(key);
+    }
+    if (this.#keys.size === 0) this.#machine().watchKeys(undefined);
+    this.#answer();
+  }
+
+  /** The replica no longer leads. All polls end, and the nodes poll the new leader. */
+  giveUp(): void {
+    this.#machine().watchKeys(undefined);
+    for (const waiter of this.#waiters) this.#end(waiter, NOT_YET);
+    for (const waited of this.#keys.values()) this.#forget(waited);
+    this.#written.clear();
+    this.#answer();
+  }
+}

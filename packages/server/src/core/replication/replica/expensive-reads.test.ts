@@ -1,0 +1,252 @@
+import { expect, test } from "vitest";
+import { CONNECTION_OUTPUT_BYTES_MAX, latin1Bytes, VALUE_BYTES_MAX } from "../../base/index.ts";
+import { ADMISSION_LIMITS, ROW_WORK_BYTES } from "../../execution/admission/index.ts";
+import {
+  type CommandSpec,
+  commandByName,
+  type Reply,
+  TransactionEncoder,
+  transactions,
+} from "../../execution/commands/index.ts";
+import type { Row } from "../../storage/store/index.ts";
+import { FORWARD_RETRY_MS } from "../routing/limits.ts";
+import { READS_PER_CLOCK_CHECK } from "./read-server.ts";
+import { ServingWorld } from "./testing/serving-world.ts";
+import type { Request, Rerouted } from "./types.ts";
+
+/** Values of which BITCOUNT costs much, and small ones. */
+class World extends ServingWorld {
+  constructor(...large: readonly string[]) {
+    super();
+    for (const key of large) this.write(`setrange ${key} ${VALUE_BYTES_MAX - 1} a`);
+    this.write("set small v");
+  }
+
+  /** Commands of one client, `get small` or `bitcount` of a large key. */
+  of(client: number, lines: readonly string[], rest: Partial<Request> = {}): Rerouted[] {
+    return lines.map((line) => {
+      const [command, key] = line.split(" ") as [string, string];
+      return this.read(key, rest.stale === true, command, { client, ...rest });
+    });
+  }
+
+  serve(...reads: readonly Rerouted[]): void {
+    this.serving.serve(reads, false);
+  }
+
+  /** What is answered in the pass that comes next. */
+  pass(): string[] {
+    const before = this.answered.length;
+    this.admission.runIteration();
+    return this.answered.slice(before);
+  }
+}
+
+test("a read that costs little passes those of other clients, and stands behind its own client's", () => {
+  const world = new World("a");
+  world.serve(...world.of(1, ["get small", "bitcount a", "get small"]), ...world.of(2, ["get small"]));
+  expect(world.answered).toEqual(["small=v", "small=v"]);
+  expect(world.serving.open).toBe(2);
+  expect(world.pass()).toEqual(["a=3", "small=v"]);
+  expect(world.serving.open).toBe(0);
+  // Nothing of its client waits any more.
+  world.serve(...world.of(1, ["get small"]));
+  expect(world.answered).toHaveLength(5);
+});
+
+test("what counts is what a read looks at: a part of a large value, or a small one, costs little", () => {
+  const world = new World("a");
+  world.serve(...world.of(1, ["strlen a", "bitcount small", "bitcount nothing"]));
+  expect(world.answered).toEqual([`a=${VALUE_BYTES_MAX}`, "small=5", "nothing=0"]);
+});
+
+test("many rows cost much without any value", () => {
+  const world = new World();
+  const exists = (rows: number): void => {
+    const args = Array.from({ length: rows }, () => new TextEncoder().encode("small"));
+    world.serve({ ...world.read("small", false, "exists", { client: 1, args }), args });
+  };
+  const free = ADMISSION_LIMITS.freeReadBytes / ROW_WORK_BYTES;
+  exists(free);
+  expect(world.answered).toEqual([`small=${free}`]);
+  exists(free + 1);
+  expect(world.answered).toHaveLength(1);
+  expect(world.pass()).toEqual([`small=${free + 1}`]);
+});
+
+test("a client that is not known stands alone", () => {
+  const world = new World("a");
+  world.serve(world.read("a", false, "bitcount"), world.read("small"));
+  expect(world.answered).toEqual(["small=v"]);
+  expect(world.pass()).toEqual(["a=3"]);
+});
+
+test("a read that waited sees the newest state, and what its client sent behind it no older one", () => {
+  const world = new World("a");
+  world.serve(...world.of(1, ["bitcount a", "get small"]));
+  world.write("set a \xff");
+  world.write("set small w");
+  // Not told to have been tried again: nothing that was sent behind it has its answer.
+  expect(world.pass()).toEqual(["a=8", "small=w"]);
+});
+
+test("rows that are not in memory are fetched; then the read costs what they do", () => {
+  const world = new World("a");
+  world.forget("a");
+  world.serve(...world.of(1, ["bitcount a", "get small"]));
+  // What stood behind it is answered before it.
+  expect(world.answered).toEqual(["small=v"]);
+  world.fetched();
+  expect(world.pinned).toBe(1);
+  world.write("set a \xff");
+  // Told to have been tried again: what stood behind it may have seen an older state.
+  expect(world.pass()).toEqual(["!a=8"]);
+  expect(world.pinned).toBe(0);
+});
+
+test("an EXEC that reads much is done in parts, and all its replies are of one moment", () => {
+  const world = new World("a", "b");
+  const read = world.machine.reads.run.bind(world.machine.reads);
+  let parts = 0;
+  world.machine.reads.run = (...args) => {
+    parts += 1;
+    world.iterationMs += ADMISSION_LIMITS.iterationMs;
+    return read(...args);
+  };
+  const exec = (): string[] => {
+    const encoder = new TransactionEncoder();
+    const bitcount = commandByName(latin1Bytes("bitcount")) as CommandSpec;
+    for (const key of ["a", "b", "a", "b"]) encoder.add(bitcount.opcode, [latin1Bytes(key)]);
+    const args = [encoder.finish([])];
+    const replies: string[] = [];
+    const complete = (reply: Reply): void => {
+      if (reply.type === "array") replies.push(reply.items.map((item) => "value" in item && item.value).join(" "));
+    };
+    const { request } = world.read("a", false, "get", { client: 1, args, complete, spec: transactions.read });
+    world.serve({ request, args, arrivedMs: 0 });
+    parts = 0;
+    return replies;
+  };
+  const undisturbed = exec();
+  for (let pass = 1; pass <= 4; pass += 1) {
+    expect(undisturbed).toEqual([]);
+    // Of no interest to it.
+    world.write("set small w");
+    world.pass();
+  }
+  expect([undisturbed, parts]).toEqual([["3 3 3 3"], 4]);
+
+  const changed = exec();
+  world.pass();
+  world.write("set a \xff");
+  for (let pass = 2; pass <= 5; pass += 1) world.pass();
+  expect(changed).toEqual(["8 3 8 3"]);
+
+  // A snapshot that includes a SWAPDB brings other rows, with versions that are older than the read.
+  const replaced = exec();
+  world.pass();
+  const { slot } = world.read("a").request;
+  world.space.put(slot, latin1Bytes("a"), world.space.get(slot, latin1Bytes("b")) as Row);
+  world.write("set small x");
+  world.serving.stateReplaced();
+  for (let pass = 2; pass <= 5; pass += 1) world.pass();
+  expect(replaced).toEqual(["3 3 3 3"]);
+
+  // What changes all the time is read at once in the end.
+  const changing = exec();
+  for (let pass = 1; changing.length === 0; pass += 1) {
+    expect(pass).toBeLessThan(10);
+    world.pass();
+    world.write("set a \x01");
+  }
+  expect(changing).toEqual(["1 3 1 3"]);
+  expect(world.serving.open).toBe(0);
+});
+
+test("who leads no more gives back what waits for its turn, but for reads that may be stale", () => {
+  const world = new World("a");
+  world.serve(...world.of(1, ["bitcount a", "get small"]));
+  world.serving.serve(world.of(2, ["bitcount a"], { stale: true }), true);
+  const given = world.serving.takeLinearizable();
+  expect(given.map(({ request }) => request.spec.name)).toEqual(["bitcount", "get"]);
+  expect(world.serving.open).toBe(1);
+  expect(world.pass()).toEqual(["a=3"]);
+  expect(world.serving.open).toBe(0);
+});
+
+test("who stops gives back all, with what was pinned for it", () => {
+  const world = new World("a");
+  world.forget("a");
+  world.serving.serve(world.of(2, ["bitcount a"], { stale: true }), true);
+  world.fetched();
+  expect(world.pinned).toBe(1);
+  expect(world.serving.takeAll()).toHaveLength(1);
+  expect(world.pinned).toBe(0);
+  expect(world.serving.open).toBe(0);
+  expect(world.pass()).toEqual([]);
+});
+
+test("given back in the middle of a pass, by what a reply brings about, nothing is answered twice or lost", () => {
+  const world = new World("a");
+  let given: Rerouted[] = [];
+  const [first, ...others] = world.of(1, ["bitcount a", "bitcount a", "get small"]) as [Rerouted, ...Rerouted[]];
+  const complete = (): void => {
+    given = world.serving.takeLinearizable();
+    world.serve(...world.of(1, ["bitcount a"]));
+  };
+  world.serve({ ...first, request: { ...first.request, complete } }, ...others);
+  expect(world.pass()).toEqual(["a=3"]);
+  expect(given).toHaveLength(2);
+  expect(world.serving.open).toBe(0);
+});
+
+test("a read that nobody waits for any more is not run", () => {
+  const world = new World("a");
+  const postponed: string[] = [];
+  const unwanted = { unwanted: true, postpone: () => void postponed.push("unwanted") };
+  world.serve(...world.of(1, ["bitcount a", "get small"], unwanted), ...world.of(2, ["bitcount a"]));
+  expect(world.pass()).toEqual(["a=3"]);
+  expect(postponed).toEqual(["unwanted", "unwanted"]);
+  expect(world.serving.open).toBe(0);
+});
+
+test("what another node forwarded is asked for again before that takes it for lost, many at a time", () => {
+  const world = new World("a");
+  const postponed: number[] = [];
+  const giveBack = (): void => expect.fail("its way is right");
+  const forwarded = { giveBack, postpone: (bytes: number) => void postponed.push(bytes) };
+  world.serve(...world.of(1, ["bitcount a", "bitcount a"], forwarded), ...world.of(2, ["bitcount a"]));
+  world.serving.tick(FORWARD_RETRY_MS / 2);
+  expect(postponed).toEqual([]);
+  world.serving.tick(FORWARD_RETRY_MS - 1);
+  expect(postponed).toHaveLength(2);
+  expect(CONNECTION_OUTPUT_BYTES_MAX / (postponed[0] as number)).toBeGreaterThan(100);
+  expect(world.serving.open).toBe(1);
+  expect(world.pass()).toEqual(["a=3"]);
+});
+
+test("reads that cost little have their time, too: what does not fit into a pass waits, in order", () => {
+  const world = new World();
+  world.answerMs = ADMISSION_LIMITS.iterationMs / READS_PER_CLOCK_CHECK;
+  const count = 4 * READS_PER_CLOCK_CHECK;
+  const answered: number[] = [];
+  const reads = Array.from({ length: count }, (_, n) => {
+    const read = world.read("small", false, "get", { client: 1 + (n % 3) });
+    const complete = (): void => {
+      world.iterationMs += world.answerMs;
+      answered.push(n);
+    };
+    return { ...read, request: { ...read.request, complete } };
+  });
+  world.serve(...reads);
+  expect(answered).toHaveLength(2 * READS_PER_CLOCK_CHECK);
+  for (let passes = 0; world.serving.open > 0; passes += 1) {
+    expect(passes).toBeLessThan(4);
+    world.pass();
+  }
+  for (const client of [0, 1, 2]) {
+    const own = answered.filter((n) => n % 3 === client);
+    expect(own).toEqual([...own].sort((left, right) => left - right));
+  }
+  expect(new Set(answered).size).toBe(count);
+});

@@ -1,0 +1,205 @@
+import {
+  assert,
+  databaseOf,
+  Glob,
+  hashSlotOf,
+  inDatabase,
+  KEY_PAGE_KEYS_MAX,
+  latin1,
+  latin1Bytes,
+  mark,
+  type Slot,
+  SMALL_SLOT_KEYS,
+} from "../../base/index.ts";
+import { bulk, integer, NIL, type Reply } from "../../execution/commands/index.ts";
+import {
+  decodeKeyPageRequest,
+  encodeKeyPageReply,
+  KEY_PAGE,
+  KEY_WAIT,
+  type KeyPageRequest,
+  RANDOM_KEY,
+  SHARD_KEYS,
+  type StateMachine,
+} from "../../execution/state-machine/index.ts";
+import type { Database, FoundKey, KeyCursor, KeyPage, Keyspace } from "../../storage/store/index.ts";
+import { BlockedClients } from "./blocked-clients.ts";
+import { ScanCursors } from "./scan-cursors.ts";
+import type { NodeServices, Request } from "./types.ts";
+
+/** The pattern matching steps that one read may take. A pathological pattern ends the page early. */
+export const MATCH_STEPS_MAX = 500_000;
+/** RANDOMKEY skips at most this many keys of a slot, so in a larger slot it chooses among the first ones. */
+const RANDOM_KEY_STEPS_MAX = 10_000;
+
+interface ReadReplica {
+  readonly machine: StateMachine;
+  readonly space: Keyspace;
+}
+
+/** The times by which a read judges whether a key has expired. */
+interface Now {
+  readonly logTimeMs: number;
+  readonly clockMs: number;
+}
+
+/** The part of a page that a read returns. */
+interface Taken {
+  readonly keys: readonly Uint8Array[];
+  readonly examined: number;
+  /** Where to continue. It is undefined when the range has been scanned. */
+  readonly next: KeyCursor | undefined;
+  readonly undecided: boolean;
+}
+
+const NO_KEYS = encodeKeyPageReply({ keys: [], examined: 0, next: undefined });
+
+/** `undecided` has the meaning of `StateReader.undecided`. */
+type Done = (reply: Reply, undecided: boolean) => void;
+
+/** Answers the reads of `state-machine/key-reads.ts`. Each costs at most one page of keys. */
+export class KeyReads {
+  readonly #node: NodeServices;
+  readonly #replica: ReadReplica;
+  readonly #places: ScanCursors;
+  readonly waits: BlockedClients;
+
+  constructor(node: NodeServices, replica: ReadReplica) {
+    this.#node = node;
+    this.#replica = replica;
+    this.#places = new ScanCursors(node.env);
+    this.waits = new BlockedClients(node.env, () => replica.machine);
+  }
+
+  /** `done` may be called before this method returns. It is never called if the read finds corruption. */
+  read({ spec, slot: at }: Request, args: readonly Uint8Array[], clockMs: number, done: Done): void {
+    if (spec === KEY_WAIT) return this.waits.add(at, args, (reply) => done(reply, false));
+    const { machine } = this.#replica;
+    const { logTimeMs } = machine.applied;
+    const now: Now = { logTimeMs, clockMs: Math.max(logTimeMs, clockMs) };
+    const database = databaseOf(at);
+    if (spec === KEY_PAGE) this.#page(database, hashSlotOf(at), args, now, done);
+    else if (spec === RANDOM_KEY) this.#random(database, now, done);
+    else
+      done(
+        integer(spec === SHARD_KEYS ? machine.keyspace.database(database).keys : machine.keyspace.keysInSlot(at)),
+        false,
+      );
+  }
+
+  /** Returns undefined if the database has no keys. */
+  #keysOf(database: number): Database | undefined {
+    const { machine, space } = this.#replica;
+    return space.database(machine.keyspace.database(database).number);
+  }
+
+  #page(database: number, slot: Slot, args: readonly Uint8Array[], now: Now, done: Done): void {
+    const request = decodeKeyPageRequest(args);
+    assert(request !== undefined, "the arguments of a read were checked when it was admitted");
+    const after = this.#placeOf(slot, request.place);
+    const space = this.#keysOf(database);
+    if (space === undefined) return done(NO_KEYS, false);
+    // A small slot is returned whole, so the page must have room for all its keys.
+    const keysMax = this.#isSmall(database, slot) ? Math.max(request.keysMax, SMALL_SLOT_KEYS) : request.keysMax;
+    const range = { after, toSlot: request.toSlot, keysMax, withExpiries: this.#hasExpiries(database) };
+    this.#node.store.keys(space, range, (page) => {
+      // A snapshot was installed before the page was read.
+      if (page === undefined) return this.#page(database, slot, args, now, done);
+      const { keys, examined, next, undecided } = this.#take(database, page, after, request, now);
+      const place = next?.key === undefined ? 0 : this.#places.add(next, request.place);
+      done(encodeKeyPageReply({ keys, examined, next: next && { slot: next.slot, place } }), undecided);
+    });
+  }
+
+  /** An unknown cursor restarts its slot. Keys may then be returned twice, but none is skipped. */
+  #placeOf(slot: Slot, number: number): KeyCursor {
+    const place = number === 0 ? undefined : this.#places.at(number);
+    if (number !== 0 && place?.slot !== slot) mark("replica: walk over keys begins its slot again");
+    return place?.slot === slot ? place : { slot, key: undefined };
+  }
+
+  #isSmall(database: number, slot: Slot): boolean {
+    return this.#replica.machine.keyspace.keysInSlot(inDatabase(database, slot)) <= SMALL_SLOT_KEYS;
+  }
+
+  #hasExpiries(database: number): boolean {
+    return this.#replica.machine.keyspace.database(database).expiring > 0;
+  }
+
+  /** Ends the reply between two slots if possible, because then no cursor has to be remembered. */
+  #take(
+    database: number,
+    page: KeyPage,
+    after: KeyCursor,
+    request: KeyPageRequest,
+    { logTimeMs, clockMs }: Now,
+  ): Taken {
+    const { upTo, complete } = page;
+    // If the page ends within a small slot, that whole slot is left for the next read.
+    const leaves = !complete && upTo.slot !== after.slot && this.#isSmall(database, upTo.slot);
+    const keys = leaves ? page.keys.filter(({ slot }) => slot !== upTo.slot) : page.keys;
+    const end = leaves ? { slot: upTo.slot, key: undefined } : upTo;
+    const glob = request.pattern === undefined ? undefined : new Glob(latin1(request.pattern));
+    const taken: Uint8Array[] = [];
+    let undecided = false;
+    for (const [at, { key, expiresAtMs }] of keys.entries()) {
+      const tired = glob !== undefined && glob.steps >= MATCH_STEPS_MAX;
+      const next = at >= request.keysMax || tired ? this.#endBefore(database, keys, at, tired) : undefined;
+      if (next !== undefined) return { keys: taken, examined: at, next, undecided };
+      if (glob?.matches(key) === false) continue;
+      if (expiresAtMs === 0 || expiresAtMs > clockMs) taken.push(latin1Bytes(key));
+      else if (expiresAtMs > logTimeMs) undecided = true;
+    }
+    return { keys: taken, examined: keys.length, next: complete ? undefined : end, undecided };
+  }
+
+  /**
+   * Where the next read begins if this one ends before the key at index `at`. Returns undefined if this read should
+   * continue.
+   */
+  #endBefore(database: number, keys: readonly FoundKey[], at: number, tired: boolean): KeyCursor | undefined {
+    const [last, next] = [keys[at - 1], keys[at]];
+    if (last === undefined || next === undefined) return undefined;
+    if (last.slot !== next.slot) return { slot: next.slot, key: undefined };
+    return tired || !this.#isSmall(database, last.slot) ? last : undefined;
+  }
+
+  /**
+   * Chooses a key by rank: first the slot, then the position in it. Reaching that position means skipping keys, so
+   * their number is limited.
+   */
+  #random(database: number, { clockMs }: Now, done: Done): void {
+    const { machine } = this.#replica;
+    const { keys } = machine.keyspace.database(database);
+    if (keys === 0) return done(NIL, false);
+    const slot = machine.keyspace.slotOfKey(this.#draw(keys), database);
+    const steps = this.#draw(Math.min(machine.keyspace.keysInSlot(inDatabase(database, slot)), RANDOM_KEY_STEPS_MAX));
+    const after = { slot, key: undefined };
+    this.#step(database, after, steps, clockMs, (key) => done(key === undefined ? NIL : bulk(key), false));
+  }
+
+  #step(
+    database: number,
+    after: KeyCursor,
+    steps: number,
+    clockMs: number,
+    done: (key: Uint8Array | undefined) => void,
+  ): void {
+    const space = this.#keysOf(database);
+    if (space === undefined) return done(undefined);
+    const withExpiries = this.#hasExpiries(database);
+    const range = { after, toSlot: after.slot, keysMax: KEY_PAGE_KEYS_MAX, withExpiries };
+    this.#node.store.keys(space, range, (page) => {
+      if (page === undefined) return this.#step(database, after, steps, clockMs, done);
+      const { keys, complete, upTo } = page;
+      if (steps >= keys.length && !complete) return this.#step(database, upTo, steps - keys.length, clockMs, done);
+      const there = keys.filter(({ expiresAtMs }) => expiresAtMs === 0 || expiresAtMs > clockMs);
+      const chosen = there[steps % Math.max(1, there.length)];
+      done(chosen && latin1Bytes(chosen.key));
+    });
+  }
+
+  #draw(below: number): number {
+    return Math.floor((this.#node.env.random32() / 2 ** 32) * below);
+  }
+}

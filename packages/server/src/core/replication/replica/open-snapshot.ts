@@ -1,0 +1,89 @@
+import { type Index, type ReplicaId, SNAPSHOT_KEPT_MS, type Term } from "../../base/index.ts";
+import type { ConfState } from "../../raft/index.ts";
+import type { SnapshotReader } from "../../storage/store/index.ts";
+
+export interface SnapshotPosition {
+  readonly index: Index;
+  readonly term: Term;
+  readonly confState: ConfState;
+}
+
+/**
+ * A snapshot that is open for one peer, through several transfers if they are interrupted. Any of its chunks can be
+ * read again.
+ */
+export class OpenSnapshot {
+  readonly peer: ReplicaId;
+  /** An id that is unique for this replica. The receiver recognizes the snapshot by it. */
+  readonly name: number;
+  readonly position: SnapshotPosition;
+  readonly #reader: SnapshotReader;
+  /**
+   * The snapshot is closed at this time unless a transfer is running. Every new chunk that the peer acknowledges
+   * extends the time.
+   */
+  untilMs: number;
+  #reached = 0;
+  /** The number of chunks that have been read. */
+  #made = 0;
+  #next = 0;
+  /** A chunk is being read, perhaps for a transfer that has ended. */
+  #busy = false;
+  #whenIdle: (() => void) | undefined;
+
+  constructor(peer: ReplicaId, name: number, position: SnapshotPosition, reader: SnapshotReader, nowMs: number) {
+    this.peer = peer;
+    this.name = name;
+    this.position = position;
+    this.#reader = reader;
+    this.untilMs = nowMs + SNAPSHOT_KEPT_MS;
+  }
+
+  /** The snapshot can no longer be read, so a new one has to be opened. */
+  get isLost(): boolean {
+    return this.#reader.isLost;
+  }
+
+  /** The peer has this many chunks. */
+  acknowledged(chunks: number, nowMs: number): void {
+    if (chunks <= this.#reached) return;
+    this.#reached = chunks;
+    this.untilMs = nowMs + SNAPSHOT_KEPT_MS;
+  }
+
+  /**
+   * Resumes after the chunks that the peer has, and returns their number. Returns 0 if they cannot be from this
+   * snapshot.
+   */
+  goOn(chunks: number): number {
+    this.#next = chunks <= this.#made ? chunks : 0;
+    return this.#next;
+  }
+
+  /** Calls `ready` as soon as `next` may be called. */
+  whenIdle(ready: () => void): void {
+    const begin = (): void => {
+      this.#reader.seek(this.#next);
+      ready();
+    };
+    if (this.#busy) this.#whenIdle = begin;
+    else begin();
+  }
+
+  next(done: (chunk: Uint8Array | undefined) => void): void {
+    this.#busy = true;
+    this.#reader.next((chunk) => {
+      this.#busy = false;
+      const waiting = this.#whenIdle;
+      this.#whenIdle = undefined;
+      if (waiting !== undefined) return waiting();
+      if (chunk !== undefined) this.#next += 1;
+      this.#made = Math.max(this.#made, this.#next);
+      done(chunk);
+    });
+  }
+
+  close(): void {
+    this.#reader.close();
+  }
+}

@@ -1,0 +1,187 @@
+import { assert, INFLIGHT_COST_MAX, type Index, type Level, mark, type Term } from "../../base/index.ts";
+import { estimatedCostOf, INDETERMINATE, type Reply } from "../../execution/commands/index.ts";
+import type { Entry } from "../../raft/index.ts";
+import { type Batch, BatchBuilder, type Clocks } from "./batches.ts";
+import { type LengthNow, LengthsInFlight } from "./lengths-in-flight.ts";
+import type { Request, Rerouted } from "./types.ts";
+
+const NOT_BEGUN: Reply = {
+  type: "error",
+  kind: "CLUSTERDOWN",
+  text: "The store could not begin the write in time: it had no effect",
+};
+
+/**
+ * The writes of one replica, from their arrival until their outcome is known. Writes are collected in batches, and one
+ * batch at a time is handed to the Raft core. The batch then has a position in the log and waits until that index is
+ * applied.
+ */
+export class Proposals {
+  readonly #builder: BatchBuilder;
+  /**
+   * The batch that the Raft core has not answered for yet. There is only one at a time: given two, the core might drop
+   * the first because it is full and accept the second, which would overtake it.
+   */
+  #proposing: { readonly ticket: number; readonly batch: Batch } | undefined;
+  /** The batches that are in the log and not applied yet, in index order. */
+  #outstanding: Batch[] = [];
+  /** The estimated cost of the outstanding batches. */
+  #cost = 0;
+  /** The batch that is being applied. Some of its commands may have their replies. */
+  #applying: Batch | undefined;
+  readonly #lengths: LengthsInFlight;
+  readonly #costMax: number;
+
+  /** `lengthNow` is called only while every unapplied entry is one of these batches. Tests pass other limits. */
+  constructor(lengthNow: LengthNow, entryCostMax?: number, inFlightCostMax: number = INFLIGHT_COST_MAX) {
+    this.#costMax = inFlightCostMax;
+    const lengths = new LengthsInFlight(lengthNow, () => this.#builder.gathered);
+    this.#lengths = lengths;
+    this.#builder = new BatchBuilder(
+      ({ spec, slot }, args) => estimatedCostOf(spec, slot, args, lengths),
+      entryCostMax,
+    );
+  }
+
+  /** `level` is the group's format level, which limits what the entry may contain. */
+  add(request: Request, args: readonly Uint8Array[], clocks: Clocks, level: Level): void {
+    this.#builder.add(request, args, clocks, level);
+  }
+
+  // --- Writes that have not been proposed
+
+  get empty(): boolean {
+    return this.#builder.empty;
+  }
+
+  get commands(): number {
+    return this.#builder.commands;
+  }
+
+  get bytes(): number {
+    return this.#builder.bytes;
+  }
+
+  /**
+   * Whether a batch may be proposed now in this term. If one waits and may not, it has to wait until earlier batches
+   * are applied.
+   */
+  isNextDue(term: Term): boolean {
+    if (this.#builder.empty || this.awaitsCore) return false;
+    // A batch of an older term may still turn out to be lost and be proposed again, so nothing may overtake it.
+    const oldest = this.#outstanding[0];
+    return oldest === undefined || (oldest.term === term && this.#cost < this.#costMax);
+  }
+
+  /** Returns the entry to propose under this ticket. `isNextDue` must be true. */
+  next(ticket: number, logTimeMs: number): Uint8Array {
+    const batch = this.#builder.takeFirst(logTimeMs);
+    this.#proposing = { ticket, batch };
+    return batch.data;
+  }
+
+  /** The Raft core has not answered for a batch yet. */
+  get awaitsCore(): boolean {
+    return this.#proposing !== undefined;
+  }
+
+  /** Removes and returns all writes that have not been proposed, in order. */
+  takeUnproposed(): Rerouted[] {
+    return this.#builder.take(0).flatMap((batch) => batch.takeBack());
+  }
+
+  // --- Answers of the Raft core
+
+  placed(ticket: number, term: Term, index: Index): void {
+    const batch = this.#answered(ticket);
+    batch.term = term;
+    batch.index = index;
+    this.#outstanding.push(batch);
+    this.#cost += batch.cost;
+  }
+
+  /** The Raft core has dropped the batch. Returns its writes and all later ones, in order. */
+  dropped(ticket: number): Rerouted[] {
+    return this.#answered(ticket).takeBack().concat(this.takeUnproposed());
+  }
+
+  #answered(ticket: number): Batch {
+    const proposing = this.#proposing;
+    assert(proposing?.ticket === ticket, "the core answers for what was proposed last");
+    this.#proposing = undefined;
+    return proposing.batch;
+  }
+
+  // --- Outcomes
+
+  /**
+   * Some proposed writes are in doubt, and no later write may overtake them. This includes the batch that is with the
+   * Raft core, which may report a new leader before it reports that it has dropped the batch.
+   */
+  get hasWritesInDoubt(): boolean {
+    if (this.#proposing?.batch.answered === false || this.#applying?.answered === false) return true;
+    return this.#outstanding.some((batch) => !batch.answered);
+  }
+
+  /**
+   * Returns the own batch that this committed entry is, if any, and the writes that it proves lost. A batch is lost if
+   * an entry of another term has its index. It is also lost if an entry of a later term comes before it, because terms
+   * never decrease along the log. Waiting for the batch's own index could take for ever: a new leader proposes nothing
+   * until its batches of older terms are resolved.
+   */
+  at(entry: Entry): { readonly own: Batch | undefined; readonly lost: readonly Rerouted[] } {
+    const lost: Rerouted[] = [];
+    let own: Batch | undefined;
+    for (let batch = this.#outstanding[0]; batch !== undefined; batch = this.#outstanding[0]) {
+      assert(batch.index >= entry.index, "a batch is outstanding until its index is applied");
+      if (batch.index > entry.index && batch.term >= entry.term) break;
+      this.#outstanding.shift();
+      this.#cost -= batch.cost;
+      if (batch.index === entry.index && batch.term === entry.term) {
+        own = batch;
+        this.#applying = batch;
+        break;
+      }
+      this.#lengths.settled(batch.gathered);
+      lost.push(...batch.takeBack());
+    }
+    return { own, lost };
+  }
+
+  /**
+   * Call this only when the entry passed to `at` has been applied completely. Writes that arrive during the entry, in
+   * reaction to its replies, may see only a part of it.
+   */
+  applied(): void {
+    if (this.#applying === undefined) return;
+    this.#lengths.settled(this.#applying.gathered);
+    this.#applying = undefined;
+  }
+
+  /** Fails the writes that arrived before `arrivedBeforeMs`, with a reply that says whether they may still take effect. */
+  expire(arrivedBeforeMs: number): void {
+    // These were never proposed, because the store is full or earlier writes are in doubt.
+    for (const batch of this.#builder.takeOlder(arrivedBeforeMs)) batch.refuseAll(NOT_BEGUN);
+    if (this.#applying !== undefined && this.#applying.arrivedMs < arrivedBeforeMs)
+      this.#applying.answerAll(INDETERMINATE);
+    for (const batch of this.#outstanding) {
+      if (batch.arrivedMs >= arrivedBeforeMs) break;
+      mark("replica: write unanswered for too long");
+      batch.answerAll(INDETERMINATE);
+    }
+  }
+
+  /** Fails all proposed writes as INDETERMINATE, because this replica will not learn whether they are committed. */
+  fail(): void {
+    this.#proposing?.batch.answerAll(INDETERMINATE);
+    this.#applying?.answerAll(INDETERMINATE);
+    this.#applying = undefined;
+    for (const batch of this.#outstanding) batch.answerAll(INDETERMINATE);
+    this.#outstanding = [];
+    this.#cost = 0;
+  }
+
+  get outstanding(): number {
+    return this.#outstanding.length;
+  }
+}

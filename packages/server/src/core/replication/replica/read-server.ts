@@ -1,0 +1,376 @@
+import { CONNECTION_OUTPUT_BYTES_MAX, type GroupId, mark, type Slot, slot } from "../../base/index.ts";
+import type { ScheduledWork } from "../../execution/admission/index.ts";
+import { NOT_RESIDENT, type Reply } from "../../execution/commands/index.ts";
+import { Opcode, SlicedRead, type StateMachine, TIME } from "../../execution/state-machine/index.ts";
+import { type Keyspace, type Pins, PREFETCH_KEYS_MAX } from "../../storage/store/index.ts";
+import { KeyReads } from "./key-reads.ts";
+import type { NodeServices, Request, Rerouted } from "./types.ts";
+
+/** What serving reads needs of the replica. */
+export interface ServingReplica {
+  readonly group: GroupId;
+  readonly machine: StateMachine;
+  readonly space: Keyspace;
+  readonly leads: boolean;
+}
+
+interface Writer {
+  submitWrite(request: Request, args: readonly Uint8Array[]): void;
+}
+
+/** The clock is read after this many cheap reads. */
+export const READS_PER_CLOCK_CHECK = 512;
+/** A read-only transaction starts at most this often in time slices. After that it runs in one piece. */
+const PARTS_BEGUN_MAX = 3;
+const NO_ARGS: readonly Uint8Array[] = [];
+const NO_SLOT: Slot = slot(0);
+/** A forwarded read that has waited this long is postponed. Any later, its sender would take it for lost. */
+const FORWARDED_WAIT_MS = 1_500;
+/** The assumed size of a reply that was not built. Connections use it to decide how many reads to keep in flight. */
+const POSTPONED_READ_BYTES: number = CONNECTION_OUTPUT_BYTES_MAX / 128;
+
+/** A read that may be served from the local state and has not been answered yet. */
+class PendingRead implements ScheduledWork {
+  readonly read: Rerouted;
+  readonly stale: boolean;
+  /**
+   * The applied place (`AppliedState.place`) at which the read first had to wait, so that later requests could overtake
+   * it.
+   */
+  since: number | undefined = undefined;
+  /** Once the read has met a key that expired only by the clock, it judges expiry by this time at most. */
+  clockMs: number | undefined = undefined;
+  pinned: Pins[] | undefined = undefined;
+  /**
+   * The progress of a transaction that runs in time slices, and the applied place at which all its replies so far were
+   * right.
+   */
+  parts: SlicedRead | undefined = undefined;
+  partsPlace = 0;
+  partsBegun = 0;
+  readonly owner: ReadServer;
+  /** The seed for random elements in the reply. */
+  readonly seed: number;
+
+  constructor(owner: ReadServer, read: Rerouted, stale: boolean, seed: number) {
+    this.owner = owner;
+    this.seed = seed;
+    this.read = read;
+    this.stale = stale;
+  }
+
+  get client(): unknown {
+    return this.read.request.client ?? this;
+  }
+
+  runTimeSlice(workMax: number): boolean {
+    return this.owner.runTimeSlice(this, workMax);
+  }
+}
+
+/**
+ * Serves reads from the local state. Three things can delay a read:
+ * - It is expensive. It stops as soon as that shows, and waits for admission together with its client's later reads.
+ * - Its rows are not in memory. They are fetched, and it runs again.
+ * - It has met a key that expires between log time and the leader's clock. If it reported the key as gone, a later
+ *   leader with a slower clock could show the key again. So an entry that advances log time is committed first.
+ */
+export class ReadServer {
+  readonly #node: NodeServices;
+  readonly #replica: ServingReplica;
+  readonly #writer: Writer;
+  readonly #keyReads: KeyReads;
+  /**
+   * The reads that wait for rows. A fetch that meets a corrupt row never completes, and `takeAll` then reroutes them.
+   */
+  #fetching: Set<PendingRead> = new Set();
+  /** The reads that wait for an entry that advances log time. If there are any, such an entry is in flight. */
+  #undecided: PendingRead[] = [];
+  /** The reads whose entry has been applied. They run again between entries. */
+  #decided: PendingRead[] = [];
+  /** The number of reads that wait for admission. */
+  #waiting = 0;
+  /** Together with the time, this gives each read its seed. */
+  #seed = 0;
+  /** The applied place of the last snapshot that was installed. */
+  #replacedAt = 0;
+
+  constructor(node: NodeServices, replica: ServingReplica, writer: Writer) {
+    this.#writer = writer;
+    this.#node = node;
+    this.#replica = replica;
+    this.#keyReads = new KeyReads(node, replica);
+  }
+
+  /** The number of reads that wait for anything. */
+  get open(): number {
+    return this.#fetching.size + this.#undecided.length + this.#decided.length + this.#waiting;
+  }
+
+  /** `stale` reads accept the local state however old it is, and judge expiry by the local clock. */
+  serve(reads: readonly Rerouted[], stale: boolean): void {
+    // The clock is read once for all reads. Reading it for each would cost as much as finding the row.
+    const nowMs = this.#nowMs();
+    const { env, admission } = this.#node;
+    let count = 0;
+    let untilMs = Number.POSITIVE_INFINITY;
+    let isLate = false;
+    for (const read of reads) {
+      if (count % PREFETCH_KEYS_MAX === 0 && !isLate) this.#replica.machine.reads.warm?.(reads, count);
+      this.#seed = (this.#seed + 0x9e37_79b9) | 0;
+      const seed = (this.#seed + nowMs) | 0;
+      if (isLate || !this.#answer(read, stale, nowMs, seed)) {
+        const serving = new PendingRead(this, read, stale, seed);
+        // The time slice is over, so the read waits however cheap it is.
+        if (isLate) this.#wait(serving, false);
+        else this.#begin(serving, nowMs);
+      }
+      count += 1;
+      if (count % READS_PER_CLOCK_CHECK > 0) continue;
+      const iterationMs = env.monotonicMs();
+      untilMs = Math.min(untilMs, iterationMs + admission.limits.iterationMs);
+      isLate = iterationMs >= untilMs;
+    }
+  }
+
+  /** Admission control lets the read do `workMax` of work. Returns false if the read needs more and keeps waiting. */
+  runTimeSlice(serving: PendingRead, workMax: number): boolean {
+    const { request } = serving.read;
+    if (request.unwanted === true) {
+      release(serving);
+      request.postpone?.(POSTPONED_READ_BYTES);
+    } else if (!this.#try(serving, this.#nowMs(), workMax)) {
+      return false;
+    }
+    this.#waiting -= 1;
+    return true;
+  }
+
+  /** Postpones forwarded reads that have waited long, because their clients may have gone. The sender asks again. */
+  tick(nowMs: number): void {
+    this.#keyReads.waits.tick(nowMs);
+    // A Set with constant insertions and deletions is rebuilt now and then (docs/inside/speed.md).
+    if (this.#fetching.size > 0) this.#fetching = new Set(this.#fetching);
+    if (this.#waiting === 0) return;
+    const late = this.#takeWaiting(({ read: { arrivedMs, request }, parts }) => {
+      // A transaction that has begun will be answered soon.
+      if (parts !== undefined) return false;
+      return request.giveBack !== undefined && request.postpone !== undefined && nowMs - arrivedMs >= FORWARDED_WAIT_MS;
+    });
+    for (const { request } of late) request.postpone?.(POSTPONED_READ_BYTES);
+  }
+
+  /** Call this after entries have been applied. */
+  resume(): void {
+    this.#keyReads.waits.applied();
+    if (this.#decided.length === 0) return;
+    const decided = this.#decided;
+    this.#decided = [];
+    const nowMs = this.#nowMs();
+    for (const serving of decided) this.#begin(serving, nowMs);
+  }
+
+  /** A snapshot has replaced the state. Reads in flight continue on the new one. */
+  stateReplaced(): void {
+    this.#replacedAt = this.#replica.machine.applied.place;
+  }
+
+  /** Takes back the reads that need a leader, because this replica no longer leads. */
+  takeLinearizable(): Rerouted[] {
+    this.#keyReads.waits.giveUp();
+    return this.#takeUndecided().concat(this.#takeWaiting(({ stale }) => !stale));
+  }
+
+  takeAll(): Rerouted[] {
+    const fetching = Array.from(this.#fetching, release);
+    this.#fetching.clear();
+    return fetching.concat(
+      this.#takeUndecided(),
+      this.#takeWaiting(() => true),
+    );
+  }
+
+  #takeWaiting(which: (serving: PendingRead) => boolean): Rerouted[] {
+    const taken: Rerouted[] = [];
+    this.#node.admission.remove((turn) => {
+      if (!(turn instanceof PendingRead) || turn.owner !== this || !which(turn)) return false;
+      taken.push(release(turn));
+      return true;
+    });
+    this.#waiting -= taken.length;
+    return taken;
+  }
+
+  #takeUndecided(): Rerouted[] {
+    const taken = this.#undecided.concat(this.#decided);
+    this.#undecided = [];
+    this.#decided = [];
+    return taken.map((serving) => release(serving));
+  }
+
+  #nowMs(): number {
+    return Math.floor(this.#node.env.wallMs());
+  }
+
+  /**
+   * The fast path for cheap reads, which are answered or start a fetch. Returns false, without effect, if the read
+   * needs `#begin`.
+   */
+  #answer(read: Rerouted, stale: boolean, nowMs: number, seed: number): boolean {
+    const { request, args } = read;
+    const { admission } = this.#node;
+    if (request.spec.opcode >= Opcode.keyPage || admission.holds(request.client)) return false;
+    const { machine } = this.#replica;
+    const reply = machine.reads.run(request.spec, request.slot, args, nowMs, admission.limits.freeReadBytes, seed);
+    if (reply === NOT_RESIDENT ? machine.reads.stopped : machine.reads.undecided && !stale) return false;
+    admission.foregroundLoad.reads += 1;
+    if (reply === NOT_RESIDENT) this.#fetch(new PendingRead(this, read, stale, seed));
+    else {
+      machine.reads.commit();
+      request.complete(reply);
+    }
+    return true;
+  }
+
+  #begin(serving: PendingRead, nowMs: number): void {
+    const { admission } = this.#node;
+    if (admission.holds(serving.read.request.client)) this.#wait(serving, false);
+    else if (this.#try(serving, nowMs, admission.limits.freeReadBytes)) admission.foregroundLoad.reads += 1;
+    else this.#wait(serving, true);
+  }
+
+  #wait(serving: PendingRead, isExpensive: boolean): void {
+    this.#waiting += 1;
+    this.#node.admission.wait(serving, isExpensive);
+  }
+
+  /** Returns false, without effect, if the read needs more work than `workMax`. */
+  #try(serving: PendingRead, nowMs: number, workMax: number): boolean {
+    const { machine } = this.#replica;
+    const { request, args } = serving.read;
+    if (request.spec.opcode >= Opcode.keyPage) {
+      this.#readKeys(serving, nowMs);
+      return true;
+    }
+    // Every attempt judges expiry by the time of the first. Among a thousand keys or hash fields one may expire at any
+    // moment, so a read that took a new time for each attempt might never finish.
+    const clockMs = Math.min(serving.clockMs ?? nowMs, nowMs);
+    const parts = workMax === Number.POSITIVE_INFINITY ? this.#partsOf(serving, clockMs) : undefined;
+    const reply = machine.reads.run(request.spec, request.slot, args, clockMs, workMax, serving.seed, parts);
+    if (reply === NOT_RESIDENT && machine.reads.stopped) return false;
+    serving.parts = undefined;
+    if (reply === NOT_RESIDENT) {
+      this.#fetch(serving);
+    } else if (machine.reads.undecided && !serving.stale) {
+      serving.clockMs = clockMs;
+      this.#decide(serving);
+    } else {
+      const { place } = machine.applied;
+      const { since = place } = serving;
+      if (this.#changedSince(serving, since)) request.retried?.();
+      machine.reads.commit();
+      release(serving);
+      request.complete(reply);
+    }
+    return true;
+  }
+
+  /** Whether the read may see something else now than it did at the applied place `since`. */
+  #changedSince({ read: { request, args } }: PendingRead, since: number): boolean {
+    const { machine } = this.#replica;
+    if (machine.applied.place === since) return false;
+    // A snapshot does not say what happened before it: SWAPDB, for example, changes no row's version.
+    return since < this.#replacedAt || machine.reads.changedSince(request.spec, request.slot, args, since);
+  }
+
+  /** The progress of an expensive read-only transaction. It starts again if something that it reads has changed. */
+  #partsOf(serving: PendingRead, clockMs: number): SlicedRead | undefined {
+    const { machine } = this.#replica;
+    if (serving.read.request.spec.commandsIn === undefined) return undefined;
+    const { place } = machine.applied;
+    const since = serving.partsPlace;
+    serving.partsPlace = place;
+    if (serving.parts !== undefined) {
+      if (!this.#changedSince(serving, since)) return serving.parts;
+      mark("replica: read in parts begins again");
+    }
+    serving.partsBegun += 1;
+    // A transaction whose keys keep changing runs in one piece.
+    serving.parts =
+      serving.partsBegun > PARTS_BEGUN_MAX ? undefined : new SlicedRead(this.#node.admission.limits.sliceBytes);
+    // No key may expire between the time slices.
+    serving.clockMs = clockMs;
+    return serving.parts;
+  }
+
+  /**
+   * Fetches and pins the missing rows, and runs the read again on the state of that later moment. Rows that were in
+   * memory the first time may have been evicted by then, so the pins accumulate until all rows are there.
+   */
+  #fetch(serving: PendingRead): void {
+    mark("replica: read fetches its rows");
+    const { machine, space } = this.#replica;
+    serving.since ??= machine.applied.place;
+    this.#fetching.add(serving);
+    space.fetch(machine.reads.missing, (pins) => {
+      // The read has been rerouted meanwhile.
+      if (!this.#fetching.delete(serving)) return pins.release();
+      serving.pinned ??= [];
+      serving.pinned.push(pins);
+      this.#begin(serving, this.#nowMs());
+    });
+  }
+
+  /**
+   * Runs a read about keys. It reads a page of keys from the store at some moment after now, and needs no rows in
+   * memory.
+   */
+  #readKeys(serving: PendingRead, nowMs: number): void {
+    const { request, args } = serving.read;
+    // The time is fixed for the same reason as in `#try`.
+    serving.clockMs = Math.min(serving.clockMs ?? nowMs, nowMs);
+    this.#fetching.add(serving);
+    this.#keyReads.read(request, args, serving.clockMs, (reply, undecided) => {
+      // The read has been rerouted meanwhile.
+      if (!this.#fetching.delete(serving)) return;
+      if (undecided && !serving.stale) return this.#decide(serving);
+      request.complete(reply);
+    });
+  }
+
+  #decide(serving: PendingRead): void {
+    if (!this.#replica.leads) return this.#reroute([release(serving)]);
+    mark("replica: read waits for log time");
+    serving.since ??= this.#replica.machine.applied.place;
+    this.#undecided.push(serving);
+    if (this.#undecided.length > 1) return;
+    const reroute = (): void => this.#reroute(this.#takeUndecided());
+    const complete = (reply: Reply): void => {
+      if (reply.type === "error") return reroute();
+      // This runs in the middle of an entry. The reads continue when `resume` is called after it.
+      this.#decided = this.#decided.concat(this.#undecided);
+      this.#undecided = [];
+    };
+    const request: Request = {
+      spec: TIME,
+      args: NO_ARGS,
+      slot: NO_SLOT,
+      redirect: false,
+      stale: false,
+      complete,
+      giveBack: reroute,
+    };
+    this.#writer.submitWrite(request, NO_ARGS);
+  }
+
+  #reroute(reads: readonly Rerouted[]): void {
+    if (reads.length > 0) this.#node.reroute(this.#replica.group, reads);
+  }
+}
+
+function release(serving: PendingRead): Rerouted {
+  // Most reads have no pins.
+  if (serving.pinned !== undefined) for (const pins of serving.pinned) pins.release();
+  serving.pinned = undefined;
+  return serving.read;
+}

@@ -1,0 +1,39 @@
+import { expect, test } from "vitest";
+import { index } from "../../base/index.ts";
+import { ReadQueue } from "./reads.ts";
+import type { Request } from "./types.ts";
+
+/** A queue whose rounds are numbered from 1 on. */
+function newQueue(): { add: (count: number) => void; begin: () => number | undefined; queue: ReadQueue } {
+  const queue = new ReadQueue();
+  let rounds = 0;
+  const add = (count: number): void => {
+    for (let left = count; left > 0; left -= 1) queue.add({} as Request, [], 0);
+  };
+  const begin = (): number | undefined =>
+    queue.begin(() => {
+      rounds += 1;
+      return rounds;
+    }, 0);
+  return { add, begin, queue };
+}
+
+test("a round begins beside another only with as many reads, and alone with any", () => {
+  const { add, begin, queue } = newQueue();
+  add(3);
+  expect(begin()).toBe(1);
+  add(2);
+  expect(begin()).toBeUndefined();
+  add(1);
+  expect(begin()).toBe(2);
+  add(9);
+  expect(begin()).toBeUndefined();
+  queue.confirm(1, index(5));
+  expect(begin()).toBe(3);
+  add(1);
+  expect(begin()).toBeUndefined();
+  queue.confirm(2, index(5));
+  queue.confirm(3, index(5));
+  expect(begin()).toBe(4);
+  expect(queue.takeServable(index(5))).toHaveLength(15);
+});

@@ -1,0 +1,105 @@
+import type { Index } from "../../base/index.ts";
+import type { Request, Rerouted } from "./types.ts";
+
+/** The ReadIndex rounds that one group may have in flight. */
+const READ_ROUNDS_MAX = 2;
+
+interface Round {
+  readonly context: number;
+  readonly arrivedMs: number;
+  readonly reads: readonly Rerouted[];
+  /** The read index. It is known once a quorum has confirmed the leader after the round began. */
+  index: Index | undefined;
+}
+
+/**
+ * Batches reads into ReadIndex rounds (Raft thesis, section 6.4). All reads that wait at the start of an event-loop
+ * iteration share one round. A second round starts beside the first only if it has at least as many reads. Otherwise,
+ * under load, a few late reads would cost as many messages as a full batch.
+ */
+export class ReadQueue {
+  #waiting: Rerouted[] = [];
+  #rounds: Round[] = [];
+
+  get mayBegin(): boolean {
+    if (this.#waiting.length === 0) return false;
+    const inFlight = this.#unconfirmed();
+    if (inFlight === 0) return true;
+    const last = this.#rounds.at(-1) as Round;
+    return inFlight < READ_ROUNDS_MAX && this.#waiting.length >= last.reads.length;
+  }
+
+  /** The number of reads in the queue. */
+  get open(): number {
+    let open = this.#waiting.length;
+    for (const round of this.#rounds) open += round.reads.length;
+    return open;
+  }
+
+  get idle(): boolean {
+    return this.#waiting.length === 0 && this.#rounds.length === 0;
+  }
+
+  add(request: Request, args: readonly Uint8Array[], arrivedMs: number): void {
+    this.#waiting.push({ request, args, arrivedMs });
+  }
+
+  /** Starts a round for all waiting reads if one may start, and returns its context. */
+  begin(context: () => number, nowMs: number): number | undefined {
+    if (!this.mayBegin) return undefined;
+    const round: Round = { context: context(), arrivedMs: nowMs, reads: this.#waiting, index: undefined };
+    this.#waiting = [];
+    this.#rounds.push(round);
+    return round.context;
+  }
+
+  confirm(context: number, index: Index): void {
+    for (const round of this.#rounds) if (round.context === context) round.index = index;
+  }
+
+  /** Removes and returns the reads of all confirmed rounds whose index has been applied. */
+  takeServable(applied: Index): Rerouted[] | undefined {
+    let taken: Rerouted[] | undefined;
+    while (this.#rounds.length > 0) {
+      const round = this.#rounds[0] as Round;
+      if (round.index === undefined || round.index > applied) break;
+      this.#rounds.shift();
+      if (taken === undefined) taken = round.reads as Rerouted[];
+      else for (const read of round.reads) taken.push(read);
+    }
+    return taken;
+  }
+
+  /** Removes and returns the reads of a round that will not be confirmed. */
+  drop(context: number): readonly Rerouted[] {
+    const at = this.#rounds.findIndex((round) => round.context === context);
+    if (at < 0) return [];
+    return (this.#rounds.splice(at, 1)[0] as Round).reads;
+  }
+
+  takeWaiting(): Rerouted[] {
+    const waiting = this.#waiting;
+    this.#waiting = [];
+    return waiting;
+  }
+
+  /** Removes and returns all reads, oldest first. */
+  takeAll(): Rerouted[] {
+    const all = this.#rounds.flatMap((round) => [...round.reads]);
+    this.#rounds = [];
+    return all.concat(this.takeWaiting());
+  }
+
+  /** Removes and returns the reads of rounds that began before `arrivedBeforeMs`. */
+  takeOlder(arrivedBeforeMs: number): Rerouted[] {
+    const old = this.#rounds.filter((round) => round.arrivedMs < arrivedBeforeMs);
+    if (old.length > 0) this.#rounds = this.#rounds.filter((round) => round.arrivedMs >= arrivedBeforeMs);
+    return old.flatMap((round) => [...round.reads]);
+  }
+
+  #unconfirmed(): number {
+    let count = 0;
+    for (const round of this.#rounds) if (round.index === undefined) count += 1;
+    return count;
+  }
+}

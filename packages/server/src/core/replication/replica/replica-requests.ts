@@ -1,0 +1,175 @@
+import { type Index, LEVEL_1, mark, REQUEST_MS_MAX, type Term } from "../../base/index.ts";
+import type { Reply } from "../../execution/commands/index.ts";
+import { DropReason } from "../../raft/index.ts";
+import { logTimeOf } from "./batches.ts";
+import { Proposals } from "./proposals.ts";
+import { ReadServer } from "./read-server.ts";
+import { ReadQueue } from "./reads.ts";
+import type { NodeServices, ReplicaView, Request, Rerouted } from "./types.ts";
+
+const MIB = 1024 * 1024;
+/** The commands, and their bytes, that may wait in one replica to be proposed. Further requests wait in the router. */
+const REPLICA_PENDING_COMMANDS_MAX = 16_384;
+export const REPLICA_PENDING_BYTES_MAX: number = 16 * MIB;
+/** The reads that may be in flight in one replica. Further requests wait in the router. */
+export const REPLICA_PENDING_READS_MAX = 65_536;
+
+const READ_TIMEOUT: Reply = { type: "error", kind: "CLUSTERDOWN", text: "The read could not be confirmed in time" };
+
+/** The requests in flight at one replica. Writes are batched into Raft proposals, and reads into ReadIndex rounds. */
+export class ReplicaRequests {
+  readonly proposals: Proposals;
+  readonly #node: NodeServices;
+  readonly #replica: ReplicaView;
+  /** Reads that wait for their ReadIndex round, or for the state to reach its index. */
+  readonly #reads: ReadQueue = new ReadQueue();
+  readonly #serving: ReadServer;
+  /** The Raft core is full or is transferring leadership, so nothing is proposed before the next tick. */
+  #holdUntilTick = false;
+
+  constructor(node: NodeServices, replica: ReplicaView) {
+    this.#node = node;
+    this.#replica = replica;
+    this.#serving = new ReadServer(node, replica, this);
+    this.proposals = new Proposals((slot, key, mayMove) => {
+      const { applied, level, keyspace } = replica.machine;
+      // From level 2 on rows are fetched command by command, so the length of a row that is not in memory does not matter.
+      if (level > LEVEL_1) return keyspace.lengthOf(slot, key) ?? 0;
+      // Until the leader has applied an entry of its own term, entries of earlier leaders may still change any value.
+      return applied.term === replica.term && !mayMove ? keyspace.lengthOf(slot, key) : undefined;
+    });
+  }
+
+  /** Whether a request may be submitted now. If not, it has to wait in the router. */
+  get accepts(): boolean {
+    return (
+      this.#replica.leads &&
+      !this.#holdUntilTick &&
+      this.proposals.commands < REPLICA_PENDING_COMMANDS_MAX &&
+      this.proposals.bytes < REPLICA_PENDING_BYTES_MAX &&
+      this.hasRoomForReads
+    );
+  }
+
+  /** Whether `readStale` may be called now. It needs no leadership. */
+  get hasRoomForReads(): boolean {
+    return this.#reads.open + this.#serving.open < REPLICA_PENDING_READS_MAX;
+  }
+
+  /** The outcome of writes that this replica proposed as leader is still unknown. No later write may overtake them. */
+  get hasWritesInDoubt(): boolean {
+    return this.proposals.hasWritesInDoubt;
+  }
+
+  submitWrite(request: Request, args: readonly Uint8Array[]): void {
+    this.proposals.add(request, args, this.#node.env, this.#replica.machine.level);
+    this.#replica.wake();
+  }
+
+  submitRead(request: Request, args: readonly Uint8Array[], arrivedMs: number): void {
+    this.#reads.add(request, args, arrivedMs);
+    this.#replica.wake();
+  }
+
+  /** Reads the local state, however old it is. */
+  readStale(request: Request, args: readonly Uint8Array[], arrivedMs: number): void {
+    this.#serving.serve([{ request, args, arrivedMs }], true);
+  }
+
+  // --- Towards the Raft core
+
+  /** Hands the waiting writes to the Raft core as a proposal, and the waiting reads as a ReadIndex round. */
+  feed(): void {
+    if (!this.#replica.leads) return;
+    const node = this.#node;
+    if (this.#mayPropose()) this.#propose();
+    else if (node.store.full) mark("store: memtable full");
+    for (;;) {
+      const context = this.#reads.begin(() => node.nextNumber(), node.env.monotonicMs());
+      if (context === undefined) break;
+      node.raft.readIndex(this.#replica.group, context);
+    }
+  }
+
+  /** `feed` would hand something to the Raft core now. */
+  get wantsFeed(): boolean {
+    return this.#replica.leads && (this.#mayPropose() || this.#reads.mayBegin);
+  }
+
+  #mayPropose(): boolean {
+    return !this.#holdUntilTick && !this.#node.store.full && this.proposals.isNextDue(this.#replica.term);
+  }
+
+  #propose(): void {
+    const { env, raft } = this.#node;
+    const ticket = this.#node.nextNumber();
+    raft.propose(this.#replica.group, ticket, this.proposals.next(ticket, logTimeOf(env)));
+  }
+
+  onProposed(ticket: number, term: Term, index: Index): void {
+    this.proposals.placed(ticket, term, index);
+    if (this.#replica.leads && this.#mayPropose()) this.#propose();
+  }
+
+  onDropped(ticket: number, reason: DropReason): void {
+    if (reason === DropReason.full) mark("replica: proposal refused for want of room");
+    if (reason === DropReason.full || reason === DropReason.transferring) this.#holdUntilTick = true;
+    this.#node.reroute(this.#replica.group, this.proposals.dropped(ticket));
+  }
+
+  onReadReady(context: number, index: Index): void {
+    this.#reads.confirm(context, index);
+    this.#replica.wake();
+  }
+
+  onReadDropped(context: number): void {
+    mark("replica: read round dropped");
+    this.#node.reroute(this.#replica.group, [...this.#reads.drop(context)]);
+  }
+
+  // --- Changes of the state and of the role
+
+  /** Serves the reads that the applied index allows now. */
+  serveReads(applied: Index): void {
+    const reads = this.#reads.takeServable(applied);
+    if (reads !== undefined) this.#serving.serve(reads, false);
+    this.#serving.resume();
+  }
+
+  /** A snapshot has replaced the state. Reads in flight continue on the new one. */
+  onStateReplaced(): void {
+    this.#serving.stateReplaced();
+  }
+
+  /** Takes back the requests that need a leader and have had no effect. Proposed writes stay, because the next leader may commit them. */
+  takeAfterLeadership(): Rerouted[] {
+    // While the Raft core has not answered for a batch, later writes wait for that answer. Otherwise they could overtake the batch.
+    const writes = this.proposals.awaitsCore ? [] : this.proposals.takeUnproposed();
+    // Confirmed reads could be served here, but by then the new leader may have answered requests that were sent after them.
+    return writes.concat(this.#serving.takeLinearizable(), this.#reads.takeAll());
+  }
+
+  /** Takes back every request that has had no effect. Proposed writes fail, because this replica will not learn their outcome. */
+  takeAll(): Rerouted[] {
+    const items = this.proposals.takeUnproposed().concat(this.#serving.takeAll(), this.#reads.takeAll());
+    this.proposals.fail();
+    return items;
+  }
+
+  /** Lifts the hold on proposals. It is called at the start of a tick, so that leader jobs may propose in that tick. */
+  resume(): void {
+    this.#holdUntilTick = false;
+  }
+
+  /** Fails the requests that have waited too long. */
+  tick(nowMs: number): void {
+    this.#serving.tick(nowMs);
+    const limit = nowMs - REQUEST_MS_MAX;
+    this.proposals.expire(limit);
+    for (const read of this.#reads.takeOlder(limit)) read.request.complete(READ_TIMEOUT);
+  }
+
+  get isIdle(): boolean {
+    return this.proposals.empty && this.#reads.idle;
+  }
+}

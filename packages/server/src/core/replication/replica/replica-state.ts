@@ -1,0 +1,118 @@
+import type { Index, SherdError } from "../../base/index.ts";
+import {
+  type AppliedState,
+  keptAfter,
+  type LeaderJob,
+  putVoteOnlyRows,
+  type StateMachine,
+} from "../../execution/state-machine/index.ts";
+import type { Keyspace, KeyspaceOwner } from "../../storage/store/index.ts";
+import { Applier } from "./applier.ts";
+import type { ReplicaRequests } from "./replica-requests.ts";
+import type { NodeServices, ReplicaView } from "./types.ts";
+
+/** What the state reports to its replica. */
+export interface StateEvents {
+  /** A flush has taken the state at this position, so an engine snapshot may be opened exactly there. */
+  onFrozen(applied: AppliedState): void;
+  /** `releasable` has advanced. */
+  onReleasable(): void;
+  onCorrupt(error: SherdError): void;
+}
+
+/**
+ * One generation of a replica's state: its keyspace in the store, the state machine on it, the apply queue, and the leader jobs. It
+ * tracks how much of the state is durable. Installing a snapshot replaces the whole object.
+ */
+export class ReplicaState implements KeyspaceOwner {
+  readonly space: Keyspace;
+  machine: StateMachine;
+  applier: Applier;
+  /** The applied index that the store has durably flushed. */
+  durable: Index;
+  /** Up to this index the rows are in SSTables, so the store needs neither the node's WAL nor the engine's. */
+  #inTables: Index;
+  /** The log time of the state that the running flush writes. */
+  #frozenLogTimeMs = 0;
+  #jobs: readonly LeaderJob[];
+  readonly #node: NodeServices;
+  readonly #replica: ReplicaView & StateEvents;
+  readonly #requests: ReplicaRequests;
+
+  /** The caller must call `attach` as soon as `replica` refers to this state. */
+  constructor(node: NodeServices, replica: ReplicaView & StateEvents, requests: ReplicaRequests, space: Keyspace) {
+    this.#node = node;
+    this.#replica = replica;
+    this.#requests = requests;
+    this.space = space;
+    this.machine = node.createStateMachine(space);
+    this.durable = this.machine.applied.index;
+    this.#inTables = this.durable;
+    this.applier = new Applier(node, replica, space, this.machine, requests.proposals);
+    this.#jobs = this.machine.leaderJobs(node, requests);
+  }
+
+  attach(): void {
+    // A replica that applies nothing is never flushed, and a peer may still need a snapshot of it.
+    this.#replica.onFrozen(this.machine.applied);
+    this.space.setOwner(this);
+  }
+
+  /**
+   * The WAL may drop the entries up to this index. The engine can lose the end of its own log without an error (see `EngineWatcher`),
+   * so only rows in SSTables count. A replica whose rows are corrupt keeps every entry that it has acknowledged since.
+   */
+  get releasable(): Index {
+    return this.space.corruption === undefined ? this.#inTables : (keptAfter(this.space) ?? this.#inTables);
+  }
+
+  tickJobs(nowMs: number): void {
+    for (const job of this.#jobs) job.tick(nowMs);
+  }
+
+  stopJobs(): void {
+    for (const job of this.#jobs) job.leadershipLost();
+  }
+
+  /** The store has discarded the corrupt rows. From now on the state is only the applied position and the membership. */
+  becomeVoteOnly(): void {
+    const { applied } = this.machine;
+    putVoteOnlyRows(this.space, applied, applied.confState, applied.logTimeMs, applied.index);
+    this.machine = this.#node.createStateMachine(this.space);
+    this.applier = this.applier.continueWith(this.machine);
+    this.stopJobs();
+    this.#jobs = this.machine.leaderJobs(this.#node, this.#requests);
+  }
+
+  // --- KeyspaceOwner
+
+  get hasRows(): boolean {
+    return this.machine.hasRows;
+  }
+
+  get isOnlyCopy(): boolean {
+    const { voters, votersOutgoing } = this.machine.applied.confState;
+    return voters.length === 1 && votersOutgoing.length === 0;
+  }
+
+  onFreeze(): void {
+    this.machine.freeze();
+    this.#frozenLogTimeMs = this.machine.applied.logTimeMs;
+    this.#replica.onFrozen(this.machine.applied);
+  }
+
+  onDurable(applied: Index): void {
+    this.durable = applied;
+    for (const job of this.#jobs) job.flushed?.(this.#frozenLogTimeMs);
+    if (this.applier.length > 0) this.#replica.wake();
+  }
+
+  onFlushedToTables(applied: Index): void {
+    this.#inTables = applied;
+    this.#replica.onReleasable();
+  }
+
+  onCorruption(error: SherdError): void {
+    this.#replica.onCorrupt(error);
+  }
+}

@@ -1,0 +1,329 @@
+import {
+  type GroupId,
+  type Index,
+  mark,
+  NO_REPLICA,
+  type ReplicaId,
+  SherdError,
+  type Term,
+  index as toIndex,
+  term as toTerm,
+} from "../../base/index.ts";
+import type { AppliedState, StateMachine } from "../../execution/state-machine/index.ts";
+import { type ConfState, type DropReason, type Entry, type Ready, Role } from "../../raft/index.ts";
+import type { Keyspace } from "../../storage/store/index.ts";
+import { ReplicaRequests } from "./replica-requests.ts";
+import { ReplicaState, type StateEvents } from "./replica-state.ts";
+import { SnapshotTransfers } from "./snapshots.ts";
+import type { NodeServices, ReplicaView } from "./types.ts";
+
+/** What a replica needs of its node. */
+export interface HostingNode extends NodeServices {
+  /** Schedules the replica for the next event-loop iteration. */
+  wake(replica: Replica): void;
+  /** The replica's role, leader or term has changed, or the replica has stopped. */
+  roleChanged(replica: Replica): void;
+  /** The replica no longer leads, and the outcome of all its proposals is known. */
+  settled(replica: Replica): void;
+}
+
+/**
+ * One member of a Raft group. This class follows the Raft role and the lifecycle, and connects the three parts that do the work:
+ * `ReplicaRequests`, `ReplicaState` and `SnapshotTransfers`.
+ */
+export class Replica implements ReplicaView, StateEvents {
+  readonly group: GroupId;
+  readonly id: ReplicaId;
+  readonly requests: ReplicaRequests;
+  readonly transfers: SnapshotTransfers;
+  role: Role = Role.follower;
+  leader: ReplicaId = NO_REPLICA;
+  term: Term = toTerm(0);
+  /** How often a leader other than the previous one has become known. */
+  leaderChanges = 0;
+  /** A term has begun whose leader is not known yet. Some replica is campaigning, perhaps for a leadership transfer. */
+  electing = false;
+  /** Why the replica has stopped, for example at an entry that it cannot decode. The node's other replicas continue. */
+  stopped: SherdError | undefined;
+  /** The highest index that all members are known to have. The WAL keeps later entries for the slower ones. */
+  heldByAll: Index = toIndex(0);
+  /** How many configuration changes this process has applied. Together with the term it identifies the present configuration. */
+  configurations = 0;
+  /** When the leader's node last listed this group among those that it leads. */
+  leaderHeardMs: number = Number.NEGATIVE_INFINITY;
+  readonly #node: HostingNode;
+  #state: ReplicaState;
+  #lastLeader: ReplicaId = NO_REPLICA;
+  /** The ticket of a proposed configuration change that the Raft core has not answered yet. */
+  #changeTicket: number | undefined;
+
+  constructor(node: HostingNode, space: Keyspace) {
+    this.#node = node;
+    this.group = space.group;
+    this.id = space.replica;
+    this.requests = new ReplicaRequests(node, this);
+    this.transfers = new SnapshotTransfers(node, this);
+    this.#state = new ReplicaState(node, this, this.requests, space);
+    this.#state.attach();
+  }
+
+  get machine(): StateMachine {
+    return this.#state.machine;
+  }
+
+  get space(): Keyspace {
+    return this.#state.space;
+  }
+
+  get applied(): Index {
+    return this.#state.machine.applied.index;
+  }
+
+  /** The applied index that the store has durably flushed. */
+  get durable(): Index {
+    return this.#state.durable;
+  }
+
+  get keys(): number {
+    return this.machine.keyspace.keys;
+  }
+
+  /** The corruption for which the rows were discarded, if any. Such a replica votes and keeps its log, but never leads or serves. */
+  get damage(): SherdError | undefined {
+    return this.#state.space.corruption;
+  }
+
+  /** The replica has its group's state and may serve it. */
+  get serves(): boolean {
+    return this.stopped === undefined && this.damage === undefined;
+  }
+
+  get leads(): boolean {
+    return this.role === Role.leader && this.serves;
+  }
+
+  // --- The event loop
+
+  wake(): void {
+    this.#node.wake(this);
+  }
+
+  /** Hands waiting requests to the Raft core. The node calls it once per iteration, before it runs the core. */
+  feed(): void {
+    this.requests.feed();
+  }
+
+  get wantsFeed(): boolean {
+    return this.requests.wantsFeed;
+  }
+
+  /** This new leader reads the engine to apply the entries of earlier terms, and its clients wait for that. */
+  get isAwaited(): boolean {
+    return this.#state.applier.needsEngine && this.leads && this.machine.applied.term < this.term;
+  }
+
+  /** The replica reads the engine for entries that none of its clients waits for. */
+  get mayWait(): boolean {
+    return this.#state.applier.needsEngine && !this.leads && !this.requests.hasWritesInDoubt;
+  }
+
+  /**
+   * Applies committed entries, replies to their writes and serves reads. The node calls it after the iteration's messages have been
+   * sent. Returns true if the time slice ended before all entries were applied.
+   */
+  work(): boolean {
+    if (this.stopped !== undefined) return false;
+    const before = this.applied;
+    const wasInDoubt = !this.leads && this.requests.hasWritesInDoubt;
+    let usedUp = false;
+    try {
+      usedUp = this.#state.applier.run();
+    } catch (error) {
+      if (!(error instanceof SherdError)) throw error;
+      this.stop(error);
+      return false;
+    }
+    if (this.applied > before) {
+      this.#node.admission.foregroundLoad.entries += this.applied - before;
+      this.#node.raft.applied(this.group, this.applied);
+    }
+    if (wasInDoubt && !this.requests.hasWritesInDoubt) this.#node.settled(this);
+    this.requests.serveReads(this.applied);
+    return usedUp;
+  }
+
+  tick(nowMs: number): void {
+    if (this.stopped !== undefined) return;
+    this.requests.resume();
+    if (this.damage !== undefined && this.#node.log.exceedsRetention(this.group)) return this.stopVoting();
+    this.transfers.tick();
+    this.#state.tickJobs(nowMs);
+    this.requests.tick(nowMs);
+    // The flush that made room in the store may have written other groups only, and then it has not woken this replica.
+    if (!this.requests.isIdle || this.#state.applier.length > 0) this.wake();
+  }
+
+  // --- The Raft core
+
+  /**
+   * Proposes a configuration change. The outcome shows only in the configuration. Delayed orders of the controller may arrive together,
+   * and then the first one counts.
+   */
+  reconfigure(change: Uint8Array): void {
+    if (this.#changeTicket !== undefined) return;
+    this.#changeTicket = this.#node.nextNumber();
+    this.#node.raft.proposeConfChange(this.group, this.#changeTicket, change);
+    this.wake();
+  }
+
+  onProposed(ticket: number, term: Term, index: Index): void {
+    if (ticket === this.#changeTicket) this.#changeTicket = undefined;
+    else this.requests.onProposed(ticket, term, index);
+  }
+
+  onDropped(ticket: number, reason: DropReason): void {
+    if (ticket === this.#changeTicket) this.#changeTicket = undefined;
+    else this.requests.onDropped(ticket, reason);
+  }
+
+  onRole(role: Role, leader: ReplicaId, term: Term): void {
+    // A new term counts as a loss even if this replica leads again, because the costs of its batches were estimated in the old term.
+    const lost = this.role === Role.leader && (role !== Role.leader || term !== this.term);
+    this.electing = leader === NO_REPLICA && (this.electing || term > this.term);
+    if (leader !== NO_REPLICA && leader !== this.#lastLeader) {
+      if (this.#lastLeader !== NO_REPLICA) this.leaderChanges += 1;
+      this.#lastLeader = leader;
+    }
+    this.role = role;
+    this.leader = leader;
+    this.term = term;
+    if (lost) this.#stepDown();
+    this.#node.roleChanged(this);
+    this.wake();
+  }
+
+  #stepDown(): void {
+    const requests = this.requests.takeAfterLeadership();
+    this.transfers.stopSending();
+    this.#state.stopJobs();
+    this.#node.reroute(this.group, requests);
+  }
+
+  onReady(ready: Ready): void {
+    const { applier: applying } = this.#state;
+    if (ready.snapshot !== undefined) applying.supersede();
+    for (const entry of ready.entries) applying.prefetch(entry);
+  }
+
+  onCommitted(entries: readonly Entry[]): void {
+    this.#state.applier.push(entries);
+    this.wake();
+  }
+
+  onConfState(confState: ConfState): void {
+    const at = this.#state.applier.changed(confState);
+    if (at === undefined) return;
+    this.configurations += 1;
+    this.#node.raft.applied(this.group, at);
+    this.wake();
+  }
+
+  /** The Raft core sends MsgSnapshot only after the rows have arrived at the peer (see `snapshot-sender.ts`). */
+  onSnapshotNeeded(peer: ReplicaId, _atLeast: Index): void {
+    this.transfers.send(peer);
+  }
+
+  // --- The store and the WAL
+
+  onFrozen(applied: AppliedState): void {
+    this.transfers.frozen(applied);
+  }
+
+  onReleasable(): void {
+    this.release();
+  }
+
+  /** Tells the WAL which entries it may drop. Snapshot transfers pin the entries that they need themselves. */
+  release(): void {
+    if (this.stopped !== undefined) return;
+    const { releasable } = this.#state;
+    this.#node.log.release(this.group, releasable, toIndex(Math.min(this.heldByAll, releasable) + 1));
+  }
+
+  /** The rows of a snapshot have been installed, so the state continues from the snapshot's position. */
+  replaceKeyspace(space: Keyspace): void {
+    const wasVoteOnly = this.damage !== undefined;
+    const { proposals } = this.requests;
+    this.#state.applier.close();
+    if (proposals.outstanding > 0) mark("replica: outcome lost with a snapshot");
+    proposals.fail();
+    this.#state = new ReplicaState(this.#node, this, this.requests, space);
+    this.requests.onStateReplaced();
+    this.#state.attach();
+    if (space.corruption !== undefined) this.#voteOnly(space.corruption);
+    else if (wasVoteOnly) this.#node.raft.abstain(this.group, false);
+  }
+
+  // --- Corruption and stopping
+
+  /** The Raft core has opened the group. */
+  opened(): void {
+    if (this.damage !== undefined) this.#voteOnly(this.damage);
+  }
+
+  /** If the store has discarded the rows, the replica goes on voting and keeps its log for as long as the WAL has room. */
+  onCorrupt(error: SherdError): void {
+    if (this.damage === undefined) return this.stop(error);
+    this.#state.becomeVoteOnly();
+    this.transfers.stopSending();
+    this.#voteOnly(error);
+    this.#rerouteAll();
+  }
+
+  #voteOnly({ code, detail, advice }: SherdError): void {
+    const { group } = this;
+    this.#node.env.log("error", "replica damaged: it votes and does not serve", { group, code, detail, advice });
+    this.#node.raft.abstain(group, true);
+  }
+
+  /**
+   * The WAL has no more room for the entries of a vote-only replica, and nothing else on this node holds them. So the replica must stop
+   * acknowledging entries. After a restart the gap at the start of its log shows the same.
+   */
+  stopVoting(): void {
+    const { applied, damage } = this;
+    const detail = `${damage?.detail ?? ""} The log that group ${this.group} keeps instead takes too much of the disk.`;
+    this.stop(new SherdError("SHERD_STORE_DAMAGED", detail));
+    this.#node.log.release(this.group, applied, toIndex(applied + 1));
+  }
+
+  /** Stops this replica. The node's other replicas continue. */
+  stop(error: SherdError): void {
+    if (this.stopped !== undefined) return;
+    this.#node.env.log("error", "replica stopped", { group: this.group, code: error.code, detail: error.message });
+    this.#close(error);
+  }
+
+  /** The replica has been removed from its group for good. */
+  leave(): void {
+    this.#node.env.log("info", "replica removed", { group: this.group, replica: this.id });
+    if (this.stopped === undefined) this.#close(new SherdError("SHERD_REPLICA_REMOVED", `Group ${this.group}.`));
+  }
+
+  #close(error: SherdError): void {
+    this.stopped = error;
+    this.role = Role.follower;
+    this.leader = NO_REPLICA;
+    this.#node.raft.close(this.group);
+    this.#state.applier.close();
+    this.transfers.close();
+    this.#state.stopJobs();
+    this.#rerouteAll();
+  }
+
+  #rerouteAll(): void {
+    const requests = this.requests.takeAll();
+    this.#node.roleChanged(this);
+    this.#node.reroute(this.group, requests);
+  }
+}

@@ -1,0 +1,58 @@
+import type { Env } from "../../env/index.ts";
+import { CURSOR_IDS_END } from "../../execution/state-machine/index.ts";
+import type { KeyCursor } from "../../storage/store/index.ts";
+
+/** How many scan cursors a replica remembers. Each holds one key, and the oldest is evicted first. */
+export const SCAN_CURSORS_MAX = 4_096;
+
+interface Given {
+  readonly place: KeyCursor;
+  /** The id of the scan's previous cursor. It is 0 at the start of a slot, or if that cursor is unknown. */
+  readonly before: number;
+}
+
+/**
+ * The positions within slots at which scans will continue, by id. A scan keeps two: its current position, and the
+ * previous one, because the client may not have received the last reply. If all were kept, fast scans would evict the
+ * cursor of a slow one every few thousand reads, and the slow one would never finish.
+ *
+ * An id is valid only on this replica. Each replica counts up from its own random number below 2^39, so an id from
+ * another replica or from before a restart is unknown here. Mistaking it for another position would make a scan skip
+ * keys.
+ */
+export class ScanCursors {
+  readonly #env: Env;
+  readonly #given: Map<number, Given> = new Map();
+  #last: number | undefined;
+
+  constructor(env: Env) {
+    this.#env = env;
+  }
+
+  at(number: number): KeyCursor | undefined {
+    return this.#given.get(number)?.place;
+  }
+
+  /** Returns the id of a new cursor. `before` is the id of the cursor at which this read began. */
+  add({ slot, key }: KeyCursor, before: number): number {
+    const number = this.#next();
+    const passed = this.#given.get(before)?.before;
+    if (passed !== undefined) this.#given.delete(passed);
+    this.#given.set(number, { place: { slot, key }, before });
+    if (this.#given.size > SCAN_CURSORS_MAX) {
+      for (const oldest of this.#given.keys()) {
+        this.#given.delete(oldest);
+        break;
+      }
+    }
+    return number;
+  }
+
+  #next(): number {
+    this.#last ??= this.#env.random32() * 128 + (this.#env.random32() % 128);
+    this.#last = (this.#last + 1) % CURSOR_IDS_END;
+    // The id 0 stands for the start of a slot.
+    if (this.#last === 0) this.#last = 1;
+    return this.#last;
+  }
+}

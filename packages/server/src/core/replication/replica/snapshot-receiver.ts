@@ -1,0 +1,175 @@
+import { type Index, mark, type ReplicaId, SNAPSHOT_WINDOW_CHUNKS } from "../../base/index.ts";
+import type { Stage } from "../../storage/store/index.ts";
+import { SNAPSHOT_KEEPALIVE_TICKS, SNAPSHOT_STALL_TICKS, SNAPSHOT_WORK_TICKS_MAX } from "./limits.ts";
+import { encodeTransfer, type TransferMessage } from "./transfer-codec.ts";
+import type { NodeServices, ReplicaView } from "./types.ts";
+
+type Phase = "staging" | "staged" | "stepped" | "installing" | "closed";
+
+/**
+ * Stages the rows of an incoming snapshot beside the serving ones, until the Raft core accepts or ignores MsgSnapshot.
+ */
+export class SnapshotReceiver {
+  readonly from: ReplicaId;
+  readonly id: number;
+  readonly #node: NodeServices;
+  readonly #replica: ReplicaView;
+  /** Makes the owner end this transfer. */
+  readonly #abort: () => void;
+  readonly #early: Uint8Array[] = [];
+  #stage: Stage | undefined;
+  /** The chunks received, including those from an earlier transfer of the same snapshot. */
+  #received: number;
+  #added: number;
+  #end: number | undefined;
+  #phase: Phase = "staging";
+  #idleTicks = 0;
+  #workTicks = 0;
+
+  /** `snapshot` is the sender's id of the snapshot. */
+  constructor(
+    node: NodeServices,
+    replica: ReplicaView,
+    from: ReplicaId,
+    id: number,
+    snapshot: number,
+    abort: () => void,
+  ) {
+    this.#abort = abort;
+    this.#node = node;
+    this.#replica = replica;
+    this.from = from;
+    this.id = id;
+    const name = `${from}:${snapshot}`;
+    const kept = node.store.keptChunks(replica.space, name) ?? 0;
+    this.#received = kept;
+    this.#added = kept;
+    node.store.stage(replica.space, name, (stage) => {
+      if (this.#phase === "closed") return stage.keep();
+      this.#stage = stage;
+      // The kept chunks have become corrupt meanwhile.
+      if (stage.chunks < kept) return abort();
+      for (const chunk of this.#early.splice(0)) this.#add(stage, chunk);
+      this.#endMaybe();
+    });
+    this.send({ type: "granted", id, chunks: kept });
+  }
+
+  /** Returns false if the transfer has failed, because data is corrupt or the sender violates the protocol. */
+  receive(message: TransferMessage): boolean {
+    // The Raft core may be about to install the rows, so no later message may discard them.
+    if (this.decided) return true;
+    this.#idleTicks = 0;
+    switch (message.type) {
+      case "chunk":
+        // A repeated or skipped chunk means that messages were lost. The transfer then starts again.
+        if (message.sequence !== this.#received || this.#received - this.#added >= SNAPSHOT_WINDOW_CHUNKS) return false;
+        this.#received += 1;
+        if (this.#stage === undefined) this.#early.push(message.bytes);
+        else this.#add(this.#stage, message.bytes);
+        return true;
+      case "end":
+        if (message.chunks !== this.#received) {
+          mark("snapshot: part missing");
+          return false;
+        }
+        this.#end = message.chunks;
+        this.#endMaybe();
+        return true;
+      case "install":
+        if (this.#phase !== "staged" || this.#stage === undefined) return false;
+        this.#phase = "stepped";
+        this.#node.raft.stepSnapshot(this.#replica.group, this.#stage.keyspace.appliedIndex, message.message);
+        this.#replica.wake();
+        return true;
+      case "cancelled":
+        return false;
+      default:
+        return true;
+    }
+  }
+
+  /**
+   * The Raft core has accepted the snapshot. `done` is called when its rows are durable and have replaced the old ones.
+   */
+  install(index: Index, done: (stage: Stage) => void): void {
+    const stage = this.#stage;
+    if (this.#phase !== "stepped" || stage === undefined || index !== stage.keyspace.appliedIndex) {
+      this.#node.env.fatal(new Error(`group ${this.#replica.group}: a snapshot at ${index} without its rows`));
+    }
+    this.#phase = "installing";
+    stage.commit(() => done(stage));
+  }
+
+  /**
+   * The Raft core has MsgSnapshot, and its next Ready may carry the snapshot. The rows must stay until that is known.
+   */
+  get decided(): boolean {
+    return this.#phase === "stepped" || this.#phase === "installing";
+  }
+
+  get installing(): boolean {
+    return this.#phase === "installing";
+  }
+
+  /** The receiver waits for its own store: to open the stage, to write a chunk, or to install the rows. */
+  get #worksHere(): boolean {
+    if (this.#phase === "installing") return true;
+    return this.#phase === "staging" && (this.#stage === undefined || this.#added < this.#received);
+  }
+
+  /**
+   * Returns false if the transfer has timed out. If no Ready follows MsgSnapshot, the Raft core did not need the
+   * snapshot.
+   */
+  tick(): boolean {
+    if (this.#worksHere) {
+      this.#workTicks += 1;
+      const patient = this.#workTicks < SNAPSHOT_WORK_TICKS_MAX;
+      if (patient && this.#workTicks % SNAPSHOT_KEEPALIVE_TICKS === 0) this.send({ type: "alive", id: this.id });
+      return patient || this.#phase === "installing";
+    }
+    this.#idleTicks += 1;
+    if (this.#phase !== "stepped") return this.#idleTicks < SNAPSHOT_STALL_TICKS;
+    if (this.#idleTicks < 2) return true;
+    mark("snapshot: not needed after all");
+    return false;
+  }
+
+  /**
+   * Ends the transfer. The staged chunks are kept for another attempt, unless the Raft core did not need the snapshot.
+   */
+  end(): void {
+    if (this.#phase === "closed" || this.#phase === "installing") return;
+    if (this.#phase === "stepped") this.#stage?.drop();
+    else this.#stage?.keep();
+    this.#phase = "closed";
+    this.send({ type: "refused", id: this.id });
+  }
+
+  send(message: TransferMessage): void {
+    this.#node.sendTransfer(this.#replica.group, this.from, encodeTransfer(message));
+  }
+
+  #add(stage: Stage, chunk: Uint8Array): void {
+    stage.add(chunk, (sound) => {
+      if (this.#phase === "closed") return;
+      if (!sound) {
+        this.#node.env.log("warn", "a snapshot chunk is damaged", { group: this.#replica.group });
+        this.#abort();
+        return;
+      }
+      this.#added += 1;
+      this.#workTicks = 0;
+      this.#idleTicks = 0;
+      this.send({ type: "ack", id: this.id, chunks: this.#added });
+      this.#endMaybe();
+    });
+  }
+
+  #endMaybe(): void {
+    if (this.#phase !== "staging" || this.#stage === undefined || this.#added !== this.#end) return;
+    this.#phase = "staged";
+    this.send({ type: "staged", id: this.id });
+  }
+}

@@ -1,0 +1,229 @@
+import {
+  assert,
+  type Index,
+  mark,
+  type ReplicaId,
+  SNAPSHOT_WINDOW_CHUNKS,
+  index as toIndex,
+} from "../../base/index.ts";
+import { SNAPSHOT_KEEPALIVE_TICKS, SNAPSHOT_STALL_TICKS, SNAPSHOT_WORK_TICKS_MAX } from "./limits.ts";
+import { OpenSnapshot, type SnapshotPosition } from "./open-snapshot.ts";
+import type { SnapshotPins } from "./snapshot-pins.ts";
+import { encodeTransfer, type TransferMessage } from "./transfer-codec.ts";
+import type { NodeServices, ReplicaView } from "./types.ts";
+
+/** The peer must answer within this many ticks whether it takes a snapshot. The question is one small message. */
+export const SNAPSHOT_ASK_TICKS = 20;
+
+/**
+ * In `asking` the peer has not granted the transfer yet. In `provided` it has all rows, and the Raft core has the
+ * snapshot.
+ */
+type Phase = "asking" | "opening" | "reading" | "ended" | "provided" | "installed" | "failed";
+
+/**
+ * Sends one snapshot to one peer. The peer is asked first, because opening a snapshot costs a flush of the whole node.
+ * The rows then go in chunks. The Raft core gets the snapshot, and sends MsgSnapshot, only when the peer has staged all
+ * of them: a follower resets its log as soon as it processes that message, so the rows must already be there.
+ */
+export class SnapshotSender {
+  readonly peer: ReplicaId;
+  readonly #id: number;
+  readonly #node: NodeServices;
+  readonly #replica: ReplicaView;
+  readonly #pins: SnapshotPins;
+  /** Returns the position of the flush that had this applied index. */
+  readonly #positionAt: (applied: Index) => SnapshotPosition | undefined;
+  #phase: Phase = "asking";
+  /** After a failure, another transfer may resume this snapshot. */
+  snapshot: OpenSnapshot | undefined;
+  #sent = 0;
+  #acknowledged = 0;
+  #busy = false;
+  #idleTicks = 0;
+  #workTicks = 0;
+
+  constructor(
+    node: NodeServices,
+    replica: ReplicaView,
+    peer: ReplicaId,
+    pins: SnapshotPins,
+    positionAt: (applied: Index) => SnapshotPosition | undefined,
+    left: OpenSnapshot | undefined,
+  ) {
+    this.#node = node;
+    this.#replica = replica;
+    this.peer = peer;
+    this.#pins = pins;
+    this.#positionAt = positionAt;
+    this.#id = node.nextNumber();
+    this.snapshot = left;
+    this.#send({ type: "ask", id: this.#id, snapshot: left?.name ?? this.#id });
+  }
+
+  get installed(): boolean {
+    return this.#phase === "installed";
+  }
+
+  get closed(): boolean {
+    return this.installed || this.#phase === "failed";
+  }
+
+  receive(message: TransferMessage): void {
+    if (message.id !== this.#id || this.closed) return;
+    this.#idleTicks = 0;
+    switch (message.type) {
+      case "granted":
+        if (this.#phase === "asking") this.#begin(message.chunks);
+        break;
+      case "ack":
+        this.#acknowledged = Math.max(this.#acknowledged, Math.min(message.chunks, this.#sent));
+        this.snapshot?.acknowledged(this.#acknowledged, this.#node.env.monotonicMs());
+        this.#pump();
+        break;
+      case "staged":
+        if (this.#phase === "ended") this.#provide();
+        break;
+      case "installed":
+        this.#pins.installed(this.peer);
+        this.#close(true);
+        break;
+      case "refused":
+        this.#pins.drop(this.peer);
+        this.#close(false);
+        break;
+      default:
+        break;
+    }
+  }
+
+  /** The Raft core has produced MsgSnapshot for this peer. */
+  install(message: Uint8Array): void {
+    assert(this.#phase === "provided", "a snapshot is offered only when its rows have arrived");
+    this.#send({ type: "install", id: this.#id, message });
+  }
+
+  /**
+   * Abandons the transfer if the peer is silent for too long. While this side waits for its own store, it sends
+   * keepalives.
+   */
+  tick(): void {
+    if (this.#worksHere) {
+      this.#workTicks += 1;
+      if (this.#workTicks >= SNAPSHOT_WORK_TICKS_MAX || this.snapshot?.isLost === true) {
+        this.#letGo();
+        this.giveUp();
+      } else if (this.#workTicks % SNAPSHOT_KEEPALIVE_TICKS === 0) this.#send({ type: "alive", id: this.#id });
+      return;
+    }
+    this.#idleTicks += 1;
+    if (this.#idleTicks < (this.#phase === "asking" ? SNAPSHOT_ASK_TICKS : SNAPSHOT_STALL_TICKS)) return;
+    mark("snapshot: peer is silent");
+    this.giveUp();
+  }
+
+  /** The sender waits for its own store: for the flush, or for rows. */
+  get #worksHere(): boolean {
+    return this.#phase === "opening" || (this.#phase === "reading" && this.#busy);
+  }
+
+  #workDone(): void {
+    this.#workTicks = 0;
+    this.#idleTicks = 0;
+  }
+
+  /** Abandons the transfer and tells the peer, so that it can take another snapshot. */
+  giveUp(): void {
+    if (this.closed) return;
+    this.#send({ type: "cancelled", id: this.#id });
+    this.#pins.drop(this.peer);
+    this.#close(false);
+  }
+
+  /** `chunks` is the number of this snapshot's chunks that the peer already has. */
+  #begin(chunks: number): void {
+    if (this.snapshot === undefined) return this.#open();
+    const { position } = this.snapshot;
+    const { group } = this.#replica;
+    const chunk = this.snapshot.goOn(chunks);
+    this.#node.env.log("info", "a snapshot goes on", { group, peer: this.peer, index: position.index, chunk });
+    mark("snapshot: goes on where it broke off");
+    this.#pins.hold(this.peer, toIndex(position.index + 1));
+    this.#sent = chunk;
+    this.#acknowledged = chunk;
+    this.#phase = "reading";
+    this.#busy = true;
+    this.snapshot.whenIdle(() => {
+      if (this.closed) return;
+      this.#busy = false;
+      this.#workDone();
+      this.#pump();
+    });
+  }
+
+  #open(): void {
+    this.#phase = "opening";
+    // The entries are pinned before the flush, because the WAL may drop whatever the flush makes durable.
+    this.#pins.hold(this.peer, toIndex(this.#replica.durable + 1));
+    this.#node.store.openSnapshot(this.#replica.space, (reader) => {
+      if (this.closed) return reader.close();
+      this.#workDone();
+      const position = this.#positionAt(reader.applied);
+      if (position === undefined) {
+        reader.close();
+        return this.giveUp();
+      }
+      this.snapshot = new OpenSnapshot(this.peer, this.#id, position, reader, this.#node.env.monotonicMs());
+      const { group } = this.#replica;
+      this.#node.env.log("info", "sending a snapshot", { group, peer: this.peer, index: reader.applied });
+      this.#pins.hold(this.peer, toIndex(reader.applied + 1));
+      this.#phase = "reading";
+      this.#pump();
+    });
+  }
+
+  #provide(): void {
+    this.#phase = "provided";
+    const { index, term, confState } = (this.snapshot as OpenSnapshot).position;
+    this.#node.raft.provideSnapshot(this.#replica.group, this.peer, index, term, confState);
+    this.#replica.wake();
+  }
+
+  #letGo(): void {
+    this.snapshot?.close();
+    this.snapshot = undefined;
+  }
+
+  #close(arrived: boolean): void {
+    this.#phase = arrived ? "installed" : "failed";
+    if (arrived) this.#letGo();
+    // The Raft core must always get this report. Without it, it would wait for this peer for ever.
+    if (this.#replica.stopped === undefined) {
+      this.#node.raft.reportSnapshot(this.#replica.group, this.peer, arrived);
+      this.#replica.wake();
+    }
+  }
+
+  #pump(): void {
+    if (this.#phase !== "reading" || this.#busy) return;
+    if (this.#sent - this.#acknowledged >= SNAPSHOT_WINDOW_CHUNKS) return;
+    this.#busy = true;
+    (this.snapshot as OpenSnapshot).next((chunk) => {
+      if (this.closed) return;
+      this.#busy = false;
+      this.#workDone();
+      if (chunk === undefined) {
+        this.#phase = "ended";
+        this.#send({ type: "end", id: this.#id, chunks: this.#sent });
+        return;
+      }
+      this.#send({ type: "chunk", id: this.#id, sequence: this.#sent, bytes: chunk });
+      this.#sent += 1;
+      this.#pump();
+    });
+  }
+
+  #send(message: TransferMessage): void {
+    this.#node.sendTransfer(this.#replica.group, this.peer, encodeTransfer(message));
+  }
+}

@@ -1,0 +1,204 @@
+import { expect } from "vitest";
+import {
+  groupId,
+  index,
+  LEVEL_NEWEST,
+  latin1,
+  latin1Bytes,
+  replicaId,
+  type Slot,
+  slot,
+  term,
+} from "../../../base/index.ts";
+import type { Env } from "../../../env/index.ts";
+import { AdmissionControl } from "../../../execution/admission/index.ts";
+import { type CommandSpec, commandByName, commandByOpcode, type Reply } from "../../../execution/commands/index.ts";
+import {
+  decodeKeyPageReply,
+  EntryEncoder,
+  encodeKeyPageRequest,
+  encodeLevel,
+  initialSystemRows,
+  KEY_PAGE,
+  KeyspaceStatistics,
+  Opcode,
+  ShardStateMachine,
+} from "../../../execution/state-machine/index.ts";
+import { EntryKind } from "../../../raft/index.ts";
+import { type KeyPage, type Keyspace, NO_ROW, type Pins, type Row, type RowKey } from "../../../storage/store/index.ts";
+import { ReadServer } from "../read-server.ts";
+import type { NodeServices, Request, Rerouted } from "../types.ts";
+
+const SLOT = slot(7);
+const shown = (reply: Reply): string => {
+  if (reply.type === "bulk") return latin1(reply.bytes);
+  if (reply.type === "map") {
+    const fields = reply.entries.map(([field]) => shown(field));
+    return fields.sort().join(",");
+  }
+  return reply.type === "integer" ? `${reply.value}` : reply.type;
+};
+const spec = (name: string): CommandSpec => commandByName(latin1Bytes(name)) as CommandSpec;
+
+/** A leader's state, a clock beside its log time, and what the leader puts in the log. */
+export class ServingWorld {
+  clockMs = 1_000;
+  /** How far the clock goes between two looks at it. */
+  clockStepMs = 0;
+  /** The clock of the passes. */
+  iterationMs = 0;
+  /** What answering a read takes of it. */
+  answerMs = 0;
+  /** How often a pass was asked for. */
+  passes = 0;
+  leads = true;
+  readonly group = groupId(1);
+  readonly space: Keyspace;
+  readonly keyspace: KeyspaceStatistics = new KeyspaceStatistics();
+  readonly machine: ShardStateMachine;
+  readonly serving: ReadServer;
+  readonly admission: AdmissionControl = new AdmissionControl({
+    env: { monotonicMs: () => this.iterationMs, requestIteration: () => void (this.passes += 1) },
+    store: { memtableBytes: 0, flush: (done) => done() },
+  });
+  readonly proposed: Request[] = [];
+  readonly rerouted: string[] = [];
+  /** In the order of their replies; a `!` in front: told before that it was tried again. */
+  readonly answered: string[] = [];
+  readonly #rows: Map<string, Row> = new Map();
+  readonly #absent: Set<string> = new Set();
+  readonly #fetches: (() => void)[] = [];
+  pinned = 0;
+
+  #rowOf(key: string): Row | null | undefined {
+    return this.#absent.has(key) ? undefined : (this.#rows.get(key) ?? null);
+  }
+
+  constructor() {
+    const system = initialSystemRows([replicaId(1)]);
+    const space = {
+      database: () => space,
+      group: this.group,
+      system: (name: string) => system.get(name),
+      systemNames: () => [],
+      get: (_: Slot, key: Uint8Array) => this.#rowOf(latin1(key)),
+      head: (_: Slot, key: Uint8Array) => this.#rowOf(latin1(key)),
+      expiryOf: (_: Slot, key: Uint8Array) => {
+        const row = this.#rowOf(latin1(key));
+        return row === null ? NO_ROW : row?.expiresAtMs;
+      },
+      put: (_: Slot, key: Uint8Array, row: Row) => void this.#rows.set(latin1(key), row),
+      delete: (_: Slot, key: Uint8Array) => void this.#rows.delete(latin1(key)),
+      setFieldExpiry: () => {},
+      kindOf: (_: Slot, key: Uint8Array) => this.#rowOf(latin1(key))?.kind,
+      fetch: (keys: readonly RowKey[], done: (pins: Pins) => void) => {
+        this.pinned += 1;
+        this.#fetches.push(() => {
+          for (const { key } of keys) this.#absent.delete(key);
+          done({ release: () => void (this.pinned -= 1) });
+        });
+      },
+    };
+    this.space = space as unknown as Keyspace;
+    this.machine = new ShardStateMachine({ latin1 } as unknown as Env, this.space, commandByOpcode, this.keyspace);
+    const dependencies = {
+      env: {
+        monotonicMs: () => this.iterationMs,
+        wallMs: () => {
+          const nowMs = this.clockMs;
+          this.clockMs += this.clockStepMs;
+          return nowMs;
+        },
+      },
+      store: {
+        keys: (_: Keyspace, __: unknown, done: (page: KeyPage) => void) => {
+          const keys = [...this.#rows].map(([key, { expiresAtMs }]) => ({ slot: SLOT, key, expiresAtMs }));
+          done({ keys, complete: true, upTo: { slot: SLOT, key: undefined } });
+        },
+      },
+      admission: this.admission,
+      reroute: (_: unknown, items: readonly Rerouted[]) =>
+        this.rerouted.push(...items.map(({ args }) => latin1(args[0] as Uint8Array))),
+    };
+    this.serving = new ReadServer(dependencies as unknown as NodeServices, this, this);
+  }
+
+  get applied(): ShardStateMachine["applied"]["index"] {
+    return this.machine.applied.index;
+  }
+
+  submitWrite(request: Request): void {
+    this.proposed.push(request);
+  }
+
+  /** An entry with one command, at the clock's time. */
+  apply(opcode: number, ...args: string[]): Reply {
+    const encoder = new EntryEncoder();
+    encoder.add(opcode, SLOT, undefined, args.map(latin1Bytes));
+    let answer: Reply | undefined;
+    this.machine.apply(
+      {
+        index: index(this.applied + 1),
+        term: term(this.machine.applied.term + 1),
+        kind: EntryKind.normal,
+        data: encoder.finish(this.clockMs),
+      },
+      { reply: (_, reply) => (answer = reply) },
+    );
+    return answer as Reply;
+  }
+
+  /** To the newest level. */
+  raise(): void {
+    this.apply(Opcode.level, latin1(encodeLevel(LEVEL_NEWEST)));
+  }
+
+  write(line: string): void {
+    const [name, ...args] = line.split(" ");
+    this.#absent.delete(args[0] as string);
+    expect(this.apply(spec(name as string).opcode, ...args).type).not.toBe("error");
+  }
+
+  get(key: string, stale = false): void {
+    this.serving.serve([this.read(key, stale)], stale);
+  }
+
+  read(key: string, stale = false, command = "get", rest: Partial<Request> = {}): Rerouted {
+    const args = [latin1Bytes(key)];
+    let late = "";
+    const complete = (reply: Reply): void => {
+      this.iterationMs += this.answerMs;
+      this.answered.push(`${late}${key}=${shown(reply)}`);
+    };
+    const retried = (): void => void (late = "!");
+    const request = { spec: spec(command), args, slot: SLOT, redirect: false, stale, complete, retried, ...rest };
+    return { request, args, arrivedMs: 0 };
+  }
+
+  /** A page of all keys, of which only the number is noted. */
+  page(stale = false): void {
+    const args = encodeKeyPageRequest({ place: 0, toSlot: slot(16383), keysMax: 10, pattern: undefined });
+    const complete = (reply: Reply): void => {
+      this.answered.push(`page=${decodeKeyPageReply(reply)?.keys.length}`);
+    };
+    const request = { spec: KEY_PAGE, args, slot: slot(0), redirect: false, stale, complete };
+    this.serving.serve([{ request, args, arrivedMs: 0 }], stale);
+  }
+
+  /** What the leader proposed for its reads is applied. */
+  decide(): void {
+    for (const request of this.proposed.splice(0)) {
+      expect(request.spec.opcode).toBe(Opcode.time);
+      request.complete(this.apply(request.spec.opcode));
+    }
+    this.serving.resume();
+  }
+
+  forget(key: string): void {
+    this.#absent.add(key);
+  }
+
+  fetched(): void {
+    for (const done of this.#fetches.splice(0)) done();
+  }
+}

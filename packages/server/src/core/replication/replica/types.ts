@@ -1,0 +1,110 @@
+import {
+  type GroupId,
+  type Index,
+  type NodeId,
+  type ReplicaId,
+  type SherdError,
+  type Slot,
+  type Term,
+} from "../../base/index.ts";
+import type { Env } from "../../env/index.ts";
+import type { AdmissionControl } from "../../execution/admission/index.ts";
+import type { CommandSpec, Reply } from "../../execution/commands/index.ts";
+import type { CommandOrigin, StateMachine } from "../../execution/state-machine/index.ts";
+import type { RaftCore } from "../../raft/index.ts";
+import type { Keyspace, Store } from "../../storage/store/index.ts";
+import type { Log } from "../../storage/wal/index.ts";
+
+/** One command of a client while the node handles it. */
+export interface Request {
+  readonly spec: CommandSpec;
+  /**
+   * The arguments without the command's name. The caller must not change their bytes until the request is completed.
+   */
+  readonly args: readonly Uint8Array[];
+  readonly slot: Slot;
+  /** The connection wants a MOVED reply instead of forwarding. */
+  readonly redirect: boolean;
+  /** The connection accepts reads from any local replica. */
+  readonly stale: boolean;
+  /** Identifies the client, whose requests must keep their order. It is undefined for a request that has no order. */
+  readonly client?: number | string | undefined;
+  /** The session that deduplicates retries of a forwarded write, or of a write that its client has numbered. */
+  readonly origin?: CommandOrigin | undefined;
+  /** A MONITOR on the client's node wants the commands that its scripts call: see `withScriptCalls`. */
+  readonly traced?: boolean;
+  /** Called exactly once, possibly inside the call that submits the request. */
+  complete(reply: Reply): void;
+  /**
+   * Implemented where order matters. The read is being tried again, so later requests may have taken effect before it.
+   * This is called any number of times before `complete`.
+   */
+  retried?(): void;
+  /** The client no longer waits for the reply, so a read is postponed instead of run. */
+  readonly unwanted?: boolean;
+  /**
+   * Implemented by reads that can be run again later. It is called instead of `complete` when there is no memory for
+   * the read or its reply. `bytes` is the size that is needed.
+   */
+  postpone?(bytes: number): void;
+  /**
+   * Implemented by forwarded requests, which are not rerouted. The request had no effect here, and its sender finds the
+   * leader again.
+   */
+  giveBack?(): void;
+}
+
+/** A request that has certainly had no effect yet. */
+export interface Rerouted {
+  readonly request: Request;
+  readonly args: readonly Uint8Array[];
+  /** The monotonic time of its arrival. A request that finds no leader for too long fails. */
+  readonly arrivedMs: number;
+}
+
+/** What the parts of a replica use of their node. */
+export interface NodeServices {
+  readonly env: Env;
+  readonly raft: RaftCore;
+  readonly log: Log;
+  readonly store: Store;
+  /** Admission control for expensive work. */
+  readonly admission: AdmissionControl;
+  /** Expired keys are deleted in the background, even if no command accesses them. */
+  readonly activeExpiry: boolean;
+  /** Returns a number that is unique for the life of the node, as a ticket of a proposal or the context of a ReadIndex round. */
+  nextNumber(): number;
+  /** Routes requests again that had no effect here. They keep their order and go before any later request. */
+  reroute(group: GroupId, items: readonly Rerouted[]): void;
+  createStateMachine(space: Keyspace): StateMachine;
+  nodeOf(group: GroupId, replica: ReplicaId): NodeId | undefined;
+  /** Sends one message of a snapshot transfer to another replica of the group. */
+  sendTransfer(group: GroupId, to: ReplicaId, bytes: Uint8Array): void;
+  readonly transferLocks: {
+    /** A node sends one snapshot and receives one at a time. Returns false if another replica has the slot. */
+    claim(direction: "send" | "receive", holder: TransferHolder): boolean;
+    release(direction: "send" | "receive", holder: TransferHolder): void;
+    /** The holder keeps the snapshot of an interrupted transfer open. The node keeps only one, so it closes any other. */
+    holdsSnapshot(holder: TransferHolder): void;
+  };
+}
+
+/** The snapshot transfers of one replica. */
+export interface TransferHolder {
+  /** Closes the snapshot that is kept open for another attempt. */
+  letGo(): void;
+}
+
+/** What the parts of a replica use of the replica itself. */
+export interface ReplicaView {
+  readonly group: GroupId;
+  readonly term: Term;
+  readonly leads: boolean;
+  readonly serves: boolean;
+  readonly stopped: SherdError | undefined;
+  readonly space: Keyspace;
+  readonly machine: StateMachine;
+  readonly durable: Index;
+  /** Schedules the replica for the next event-loop iteration, because it has something to propose, read or apply. */
+  wake(): void;
+}

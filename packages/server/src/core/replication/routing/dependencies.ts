@@ -1,0 +1,25 @@
+import type { GroupId, Level, NodeId, Slot } from "../../base/index.ts";
+import type { Env, PeerLinks } from "../../env/index.ts";
+import type { CurrentMap } from "../cluster/index.ts";
+import type { LeaderHints } from "../leadership/index.ts";
+import type { Replica } from "../replica/index.ts";
+
+/** What routing needs of its node. */
+export interface RoutingDependencies {
+  readonly self: NodeId;
+  /** The node's name, for error messages. */
+  readonly name: string;
+  readonly env: Pick<Env, "monotonicMs" | "requestIteration">;
+  readonly links: PeerLinks;
+  readonly map: CurrentMap & { shardOf(slot: Slot): GroupId | undefined };
+  readonly replicas: ReadonlyMap<GroupId, Replica>;
+  readonly hints: Pick<LeaderHints, "reachableLeader" | "eligibility">;
+  readonly upgrade: {
+    /** Why the level will not come into force without the operator. Returns undefined if it will. */
+    obstacleTo(level: Level): string | undefined;
+    /** A level that the node is known to understand. Returns undefined until the node has said which version it runs. */
+    levelOf(node: NodeId): Level | undefined;
+  };
+  /** Request ids. None is given out twice. */
+  readonly numbers: { next(): number };
+}

@@ -1,0 +1,229 @@
+import {
+  COMMAND_BYTES_MAX,
+  type GroupId,
+  hashSlotOf,
+  isInAnySlots,
+  META_GROUP,
+  type NodeId,
+  type RateLimitedLog,
+  type Slot,
+  utf8Bytes,
+} from "../../base/index.ts";
+import type { Env } from "../../env/index.ts";
+import {
+  type CommandSpec,
+  type ErrorReply,
+  err,
+  keysOf,
+  type Reply,
+  type ShardOf,
+  scriptCallsOf,
+  validateCommand,
+} from "../../execution/commands/index.ts";
+import {
+  ANNOUNCE,
+  type CommandOrigin,
+  keyReadFits,
+  keyReadOf,
+  MAP_VERSION,
+  MEMBERS,
+  Opcode,
+  operationTraits,
+  REFUSE,
+  USERS,
+} from "../../execution/state-machine/index.ts";
+import { decodeAnnouncement, decodeMembersChange, decodeUsersChange } from "../cluster/index.ts";
+import type { Forward, ForwardReply } from "../messages/index.ts";
+import type { Request } from "../replica/index.ts";
+
+const WRONG_SLOT: ErrorReply = err(
+  "the shard's leader finds the keys in another slot or shard; the nodes' versions do not fit",
+);
+const NO_USERS: ErrorReply = err("the change of users cannot be read; the nodes' versions do not fit");
+const NO_MEMBERS: ErrorReply = err("the change of members cannot be read; the nodes' versions do not fit");
+const NO_NODE: ErrorReply = err("the announcement names no node; the nodes' versions do not fit");
+
+/**
+ * Validates a forwarded command and returns its specification, or the error. The sender has validated it too, but an
+ * entry that cannot be applied would stop every replica of the shard.
+ */
+export function admitForward(
+  forward: Forward,
+  commandOf: (opcode: number) => CommandSpec | undefined,
+  shardOf: ShardOf,
+): CommandSpec | ErrorReply {
+  const { group, opcode, args } = forward;
+  if (group === META_GROUP) {
+    const [argument, ...rest] = args;
+    const known = argument !== undefined && rest.length === 0;
+    if (opcode === ANNOUNCE.opcode) return known && decodeAnnouncement(argument) !== undefined ? ANNOUNCE : NO_NODE;
+    if (opcode === USERS.opcode) return known && decodeUsersChange(argument) !== undefined ? USERS : NO_USERS;
+    if (opcode === MEMBERS.opcode) return known && decodeMembersChange(argument) !== undefined ? MEMBERS : NO_MEMBERS;
+    if (opcode === MAP_VERSION.opcode && args.length === 0) return MAP_VERSION;
+    return unknown(opcode);
+  }
+  if (opcode === Opcode.holding) return (args.length === 0 ? commandOf(opcode) : undefined) ?? unknown(opcode);
+  const operation = operationTraits(opcode);
+  if (operation !== undefined) return operation.forwarded(args) ?? unknown(opcode);
+  const keyRead = keyReadOf(opcode);
+  if (keyRead !== undefined) return keyReadFits(keyRead, args) ? keyRead : unknown(opcode);
+  const spec = commandOf(opcode);
+  if (spec?.run === undefined) return unknown(opcode);
+  let bytes = 0;
+  for (const arg of args) bytes += arg.length;
+  if (bytes > COMMAND_BYTES_MAX) {
+    return err(`the command is ${bytes} bytes long; at most ${COMMAND_BYTES_MAX} are allowed`);
+  }
+  const slot = validateCommand(spec, args, shardOf);
+  // A command without keys may run in any slot of the shard.
+  if (typeof slot === "number") {
+    return covers(forward.slot, slot, shardOf) || keysOf(spec, args).length === 0 ? spec : WRONG_SLOT;
+  }
+  return slot.type === "error" ? slot : WRONG_SLOT;
+}
+
+/**
+ * A command that is marked as having keys anywhere in the shard may have them all in one slot, and may list another key
+ * first. An EXEC with watched keys does that.
+ */
+const covers = (said: Slot, found: Slot, shardOf: ShardOf): boolean =>
+  isInAnySlots(said) ? shardOf(hashSlotOf(said)) === shardOf(hashSlotOf(found)) : hashSlotOf(said) === found;
+
+const unknown = (opcode: number): ErrorReply =>
+  err(`the shard's leader does not know command ${opcode}: it runs another version of sherd than this node`);
+
+/** For `repeatable`, see `ReplyFlowControl.send`. */
+export type ReplyTarget = (to: NodeId, answer: ForwardReply, repeatable: boolean) => void;
+
+/**
+ * A command that another node has forwarded. Its reply goes back to that node, and so does the command if this node
+ * does not lead.
+ */
+export class ForwardedRequest implements Request {
+  readonly spec: CommandSpec;
+  readonly args: readonly Uint8Array[];
+  readonly slot: Forward["slot"];
+  readonly redirect = false;
+  readonly stale = false;
+  readonly origin?: CommandOrigin;
+  readonly group: GroupId;
+  /**
+   * The error with which a leader rejects the command, if any. A node that does not lead returns the command instead.
+   */
+  readonly refusal: ErrorReply | undefined;
+  readonly #id: number;
+  /** The sender's number for the client. */
+  readonly #client: number | undefined;
+  readonly #from: NodeId;
+  readonly #answer: ReplyTarget;
+  readonly #traced: boolean;
+  #late = false;
+
+  constructor(admitted: CommandSpec | ErrorReply, forward: Forward, from: NodeId, answer: ReplyTarget) {
+    const refused = "kind" in admitted;
+    this.spec = refused ? REFUSE : admitted;
+    this.refusal = refused ? admitted : undefined;
+    this.args = forward.args;
+    this.slot = forward.slot;
+    // The meta group has no sessions.
+    if (forward.origin !== undefined && forward.group !== META_GROUP) this.origin = forward.origin;
+    this.group = forward.group;
+    this.#id = forward.id;
+    this.#client = forward.client;
+    this.#from = from;
+    this.#traced = forward.traced === true;
+    this.#answer = answer;
+  }
+
+  complete(reply: Reply): void {
+    const answer = { id: this.#id, reply, late: this.#late };
+    const scriptCalls = this.#traced ? scriptCallsOf(reply) : undefined;
+    // A command of a session is not repeatable: its sender would take a notice to try again as proof that it has not
+    // run.
+    this.#answer(
+      this.#from,
+      scriptCalls === undefined ? answer : { ...answer, scriptCalls },
+      this.origin === undefined,
+    );
+  }
+
+  get client(): string | undefined {
+    return this.#client === undefined ? undefined : `${this.#from} ${this.#client}`;
+  }
+
+  postpone(bytes: number): void {
+    this.#answer(this.#from, { id: this.#id, reply: undefined, tooLargeBytes: bytes }, false);
+  }
+
+  retried(): void {
+    this.#late = true;
+  }
+
+  giveBack(): void {
+    this.#answer(this.#from, { id: this.#id, reply: undefined }, false);
+  }
+}
+
+/**
+ * Replaces a command of a session that the leader rejects. A session's sequence numbers have no gaps, so the error goes
+ * through the log under the command's number. After that no attempt of the command can take effect, as a definite error
+ * promises. If an earlier attempt has taken effect, the reply is that attempt's.
+ */
+export class Refusal implements Request {
+  readonly spec: CommandSpec = REFUSE;
+  readonly args: readonly Uint8Array[];
+  readonly slot: Request["slot"];
+  readonly redirect = false;
+  readonly stale = false;
+  readonly origin: CommandOrigin;
+  readonly #request: Request;
+
+  constructor(request: Request, origin: CommandOrigin, error: ErrorReply) {
+    this.args = [utf8Bytes(error.kind), utf8Bytes(error.text)];
+    this.slot = request.slot;
+    this.origin = origin;
+    this.#request = request;
+  }
+
+  complete(reply: Reply): void {
+    this.#request.complete(reply);
+  }
+
+  giveBack(): void {
+    this.#request.giveBack?.();
+  }
+}
+
+/** Receives the commands that other nodes, or this node itself, have forwarded. */
+export class ForwardIn {
+  readonly #clock: Pick<Env, "monotonicMs">;
+  readonly #commandOf: (opcode: number) => CommandSpec | undefined;
+  readonly #complaints: Pick<RateLimitedLog, "log">;
+  readonly #answer: ReplyTarget;
+  readonly #shardOf: ShardOf;
+
+  constructor(
+    { env, map }: { readonly env: Pick<Env, "monotonicMs">; readonly map: { readonly shardOf: ShardOf } },
+    commandOf: (opcode: number) => CommandSpec | undefined,
+    complaints: Pick<RateLimitedLog, "log">,
+    answer: ReplyTarget,
+  ) {
+    this.#clock = env;
+    this.#commandOf = commandOf;
+    this.#complaints = complaints;
+    this.#answer = answer;
+    this.#shardOf = (slot) => map.shardOf(slot);
+  }
+
+  /** Turns the command into a request whose reply goes to the sender. */
+  receive(from: NodeId, forward: Forward): ForwardedRequest {
+    const admitted = admitForward(forward, this.#commandOf, this.#shardOf);
+    const request = new ForwardedRequest(admitted, forward, from, this.#answer);
+    if (request.refusal !== undefined) {
+      const fields = { from, opcode: forward.opcode, error: request.refusal.text };
+      const message = "a node forwarded a command that this one cannot run";
+      this.#complaints.log(this.#clock.monotonicMs(), "warn", `forward ${from}`, message, fields);
+    }
+    return request;
+  }
+}

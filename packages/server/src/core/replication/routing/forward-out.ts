@@ -1,0 +1,378 @@
+import {
+  FORWARDS_INFLIGHT_MAX,
+  type GroupId,
+  LEADERLESS_HOLD_MS,
+  mark,
+  type NodeId,
+  PEER_QUEUE_BYTES_MAX,
+  REQUEST_MS_MAX,
+  SESSION_REPLIES_MAX,
+  type Slot,
+} from "../../base/index.ts";
+import { INDETERMINATE, type Reply } from "../../execution/commands/index.ts";
+import { type CommandOrigin, Opcode, SESSION_ERROR } from "../../execution/state-machine/index.ts";
+import type { ForwardReply } from "../messages/index.ts";
+import type { Request, Rerouted } from "../replica/index.ts";
+import { type Deliver, type ForwardDependencies, ForwardReads, type Requeue } from "./forward-reads.ts";
+import { FORWARD_OVERTAKEN_MS, FORWARD_RETRY_MS } from "./limits.ts";
+
+const NO_LEADER: Reply = { type: "error", kind: "CLUSTERDOWN", text: "The shard has no leader" };
+const NOT_TAKEN: Reply = {
+  type: "error",
+  kind: "CLUSTERDOWN",
+  text: "The shard's leader could not take the write in time: it had no effect",
+};
+
+/** After these errors a write is sent again in its session, which knows whether it has run. */
+const UNDECIDED: ReadonlySet<string | undefined> = new Set([
+  SESSION_ERROR.unknown,
+  SESSION_ERROR.gap,
+  SESSION_ERROR.full,
+  INDETERMINATE.kind,
+]);
+
+interface Write extends Rerouted {
+  /** It is 0 until the write is first sent. */
+  sequence: number;
+  /**
+   * The ids of the unanswered attempts, latest last. A slow leader may answer an early attempt, and the session makes
+   * that reply as good as any other.
+   */
+  attempts: readonly number[];
+  /** A leader has received an attempt and does not know its outcome. */
+  uncertain: boolean;
+  /** When the write was last sent. */
+  sentMs: number;
+  answered: boolean;
+}
+
+const mayTakeEffect = (write: Write): boolean => write.uncertain || write.attempts.length > 0;
+
+/** The unanswered writes to one shard, in order. */
+interface Stream {
+  readonly group: GroupId;
+  session: number;
+  /** The id of the request that opens the session, or 0. All attempts use the same id. */
+  openingId: number;
+  /** That request has been sent to `target`. */
+  opening: boolean;
+  nextSequence: number;
+  writes: Write[];
+  /** How many of the first `writes` have been sent to `target`. */
+  sent: number;
+  target: NodeId | undefined;
+  /** When a message was last sent or a reply received. */
+  activeMs: number;
+  /** When the latest write that has been answered was sent. */
+  answeredSentMs: number;
+}
+
+type Waiting =
+  | { readonly kind: "write"; readonly stream: Stream; readonly write: Write }
+  | { readonly kind: "open"; readonly stream: Stream };
+
+/**
+ * The limit for the arguments of all commands in flight. A link drops messages beyond its queue, and this much fits
+ * with all headers.
+ */
+const HELD_BYTES_MAX: number = PEER_QUEUE_BYTES_MAX / 2;
+const NO_SLOT = 0 as Slot;
+
+/**
+ * Forwards the commands of this node's clients to the leaders on other nodes.
+ *
+ * Writes run in this node's session with the shard (Raft thesis, section 6.3). They are numbered, and each is applied
+ * once and in order, however often it is sent. So when the leader is lost, all unanswered writes are simply sent again
+ * to the next leader. The state machine answers those that have already run from the session, and refuses those that
+ * have overtaken a lost one (`gap`). If this node becomes the leader itself, its own replica takes them in the same
+ * way. Reads need no session: see `ForwardReads`.
+ */
+export class ForwardOut {
+  readonly #dependencies: ForwardDependencies;
+  readonly #deliver: Deliver;
+  readonly #streams: Map<GroupId, Stream> = new Map();
+  #waiting: Map<number, Waiting> = new Map();
+  readonly #reads: ForwardReads;
+  #held = 0;
+  #heldBytes = 0;
+  /** The number of requests that have been forwarded since the start of the process. */
+  taken = 0;
+
+  /** `requeue` receives the reads that have to be routed again, in their order. */
+  constructor(dependencies: ForwardDependencies, deliver: Deliver, requeue: Requeue) {
+    this.#dependencies = dependencies;
+    this.#deliver = deliver;
+    this.#reads = new ForwardReads(dependencies, deliver, requeue, (item, sign) => this.#hold(item, sign));
+  }
+
+  /** The caller must forward nothing more until a reply has arrived. */
+  get full(): boolean {
+    return this.#held >= FORWARDS_INFLIGHT_MAX || this.#heldBytes >= HELD_BYTES_MAX;
+  }
+
+  /** The requests that have no reply yet. */
+  get open(): number {
+    return this.#held;
+  }
+
+  /**
+   * While writes to the group are in flight in this node's session, no write may take another route and overtake them.
+   */
+  busy(group: GroupId): boolean {
+    return (this.#streams.get(group)?.writes.length ?? 0) > 0;
+  }
+
+  write(group: GroupId, request: Request, args: readonly Uint8Array[], arrivedMs: number): void {
+    this.taken += 1;
+    const stream = this.#stream(group);
+    const write: Write = {
+      request,
+      args,
+      arrivedMs,
+      sequence: 0,
+      attempts: [],
+      uncertain: false,
+      sentMs: 0,
+      answered: false,
+    };
+    this.#hold(write, 1);
+    stream.writes.push(write);
+    this.#pump(stream);
+  }
+
+  read(group: GroupId, target: NodeId, request: Request, args: readonly Uint8Array[], arrivedMs: number): void {
+    this.taken += 1;
+    this.#reads.send(group, target, request, args, arrivedMs);
+  }
+
+  onAnswer(answer: ForwardReply): void {
+    if (this.#reads.onAnswer(answer)) return;
+    const waiting = this.#waiting.get(answer.id);
+    if (waiting?.kind === "open") return this.#onOpened(waiting.stream, answer);
+    if (waiting === undefined) return;
+    this.#waiting.delete(answer.id);
+    this.#onWritten(waiting.stream, waiting.write, answer);
+  }
+
+  /** The node calls this once per event-loop iteration. */
+  returnGivenBack(): void {
+    this.#reads.returnGivenBack();
+  }
+
+  /** The group's leader has changed, or a link has gone up or down. */
+  retarget(group: GroupId): void {
+    this.#reads.retarget(group);
+    const stream = this.#streams.get(group);
+    if (stream === undefined) return;
+    if (stream.target !== this.#dependencies.hints.reachableLeader(group)) this.#rewind(stream);
+    this.#pump(stream);
+  }
+
+  /** The link to a node is down, so its replies may never arrive. */
+  onLinkDown(node: NodeId): void {
+    for (const stream of this.#streams.values()) if (stream.target === node) this.#rewind(stream);
+    this.#reads.onLinkDown(node);
+  }
+
+  tick(): void {
+    const now = this.#dependencies.env.monotonicMs();
+    for (const stream of this.#streams.values()) {
+      this.#expire(stream, now);
+      // Sending writes again is harmless, because the session deduplicates them.
+      if (isLost(stream, now)) this.#rewind(stream);
+      this.retarget(stream.group);
+    }
+    this.#reads.tick();
+    // A Map with constant insertions and deletions is rebuilt now and then (docs/inside/speed.md).
+    this.#waiting = new Map(this.#waiting);
+  }
+
+  #hold(item: Rerouted, sign: 1 | -1): void {
+    this.#held += sign;
+    for (const arg of item.args) this.#heldBytes += sign * arg.length;
+  }
+
+  // --- Streams of writes
+
+  #stream(group: GroupId): Stream {
+    let stream = this.#streams.get(group);
+    if (stream === undefined) {
+      stream = {
+        group,
+        session: 0,
+        openingId: 0,
+        opening: false,
+        nextSequence: 1,
+        writes: [],
+        sent: 0,
+        target: undefined,
+        activeMs: 0,
+        answeredSentMs: 0,
+      };
+      this.#streams.set(group, stream);
+    }
+    return stream;
+  }
+
+  /** Opens the session if necessary, and sends the writes in order as far as the session's window allows. */
+  #pump(stream: Stream): void {
+    if (stream.sent >= stream.writes.length || stream.opening) return;
+    if (stream.target === undefined) stream.target = this.#dependencies.hints.reachableLeader(stream.group);
+    const target = stream.target;
+    if (target === undefined) return;
+    if (stream.session === 0) return this.#open(stream, target);
+    const window = Math.min(stream.writes.length, SESSION_REPLIES_MAX / 2);
+    const ackedBelow = this.#ackedBelow(stream);
+    while (stream.sent < window) {
+      const write = stream.writes[stream.sent] as Write;
+      stream.sent += 1;
+      if (!write.answered) this.#send(stream, write, target, ackedBelow);
+    }
+  }
+
+  #send(stream: Stream, write: Write, target: NodeId, ackedBelow: number): void {
+    if (write.sequence === 0) {
+      write.sequence = stream.nextSequence;
+      stream.nextSequence += 1;
+    }
+    const id = this.#dependencies.numbers.next();
+    write.attempts = write.attempts.length === 0 ? [id] : [...write.attempts, id];
+    this.#waiting.set(id, { kind: "write", stream, write });
+    write.sentMs = this.#dependencies.env.monotonicMs();
+    stream.activeMs = write.sentMs;
+    const origin: CommandOrigin = { session: stream.session, sequence: write.sequence, ackedBelow };
+    const { opcode } = write.request.spec;
+    const { slot, traced } = write.request;
+    this.#deliver(target, { id, group: stream.group, opcode, slot, origin, args: write.args, traced });
+  }
+
+  #ackedBelow(stream: Stream): number {
+    const first = stream.writes.find((write) => !write.answered && write.sequence !== 0);
+    return first === undefined ? stream.nextSequence : first.sequence;
+  }
+
+  #open(stream: Stream, target: NodeId): void {
+    if (stream.openingId === 0) stream.openingId = this.#dependencies.numbers.next();
+    const id = stream.openingId;
+    stream.opening = true;
+    this.#waiting.set(id, { kind: "open", stream });
+    stream.activeMs = this.#dependencies.env.monotonicMs();
+    const opcode = Opcode.sessionOpen;
+    this.#deliver(target, { id, group: stream.group, opcode, slot: NO_SLOT, origin: undefined, args: [] });
+  }
+
+  #onOpened(stream: Stream, answer: ForwardReply): void {
+    stream.opening = false;
+    if (answer.reply?.type === "integer") {
+      this.#waiting.delete(answer.id);
+      stream.openingId = 0;
+      stream.session = Number(answer.reply.value);
+      stream.nextSequence = 1;
+      this.#pump(stream);
+    } else {
+      // The refusal may come from a former leader. The node that has been asked since may still open the session.
+      stream.target = undefined;
+    }
+  }
+
+  #onWritten(stream: Stream, write: Write, answer: ForwardReply): void {
+    stream.activeMs = this.#dependencies.env.monotonicMs();
+    const { reply } = answer;
+    const error = reply?.type === "error" ? reply.kind : undefined;
+    if (reply !== undefined && !UNDECIDED.has(error)) {
+      stream.answeredSentMs = Math.max(stream.answeredSentMs, write.sentMs);
+      this.#answer(stream, write, error === SESSION_ERROR.acknowledged ? INDETERMINATE : reply);
+      return this.#pump(stream);
+    }
+    const youngest = write.attempts.at(-1) === answer.id;
+    write.attempts = write.attempts.filter((id) => id !== answer.id);
+    if (error === INDETERMINATE.kind) {
+      mark("forward: outcome asked for again");
+      write.uncertain = true;
+    }
+    // The failure of an earlier attempt decides nothing while a later one is in flight.
+    if (!youngest) return;
+    if (error !== SESSION_ERROR.unknown) return this.#rewind(stream);
+    if (!mayTakeEffect(write)) this.#forgetFrom(stream, write);
+    this.#abandon(stream);
+  }
+
+  #answer(stream: Stream, write: Write, reply: Reply): void {
+    write.answered = true;
+    this.#hold(write, -1);
+    for (const id of write.attempts) this.#waiting.delete(id);
+    while (stream.writes[0]?.answered === true) {
+      stream.writes.shift();
+      if (stream.sent > 0) stream.sent -= 1;
+    }
+    write.request.complete(reply);
+  }
+
+  /** Makes all unanswered writes go out again, from the first, to the node that leads by then. */
+  #rewind(stream: Stream): void {
+    if (stream.sent > 0) mark("forward: unanswered writes sent again");
+    stream.opening = false;
+    stream.sent = 0;
+    stream.target = undefined;
+  }
+
+  /**
+   * The session has gone without running this write. It runs writes in order, so the later ones have not run either.
+   */
+  #forgetFrom(stream: Stream, first: Write): void {
+    for (const write of stream.writes.slice(stream.writes.indexOf(first))) {
+      for (const id of write.attempts) this.#waiting.delete(id);
+      write.attempts = [];
+      write.uncertain = false;
+    }
+  }
+
+  /**
+   * The session is lost. Writes that may have run in it fail as INDETERMINATE, and the others start again in a new
+   * session.
+   */
+  #abandon(stream: Stream): void {
+    mark("forward: session abandoned");
+    const uncertain = stream.writes.filter((write) => !write.answered && mayTakeEffect(write));
+    stream.writes = stream.writes.filter((write) => !write.answered && !mayTakeEffect(write));
+    for (const write of stream.writes) write.sequence = 0;
+    stream.session = 0;
+    this.#rewind(stream);
+    for (const write of uncertain) this.#answer(stream, write, INDETERMINATE);
+    this.#pump(stream);
+  }
+
+  /**
+   * Fails writes that have waited too long. The oldest write decides, because later ones cannot be answered before it.
+   */
+  #expire(stream: Stream, now: number): void {
+    const first = stream.writes.find((write) => !write.answered);
+    if (first === undefined) return;
+    if (mayTakeEffect(first)) {
+      if (now - first.arrivedMs >= REQUEST_MS_MAX) this.#abandon(stream);
+      return;
+    }
+    const leaderless = this.#dependencies.hints.reachableLeader(stream.group) === undefined;
+    const bornBefore = now - (leaderless ? LEADERLESS_HOLD_MS : REQUEST_MS_MAX);
+    if (first.arrivedMs > bornBefore) return;
+    mark("forward: write expired unsent");
+    const expired = stream.writes.filter(
+      (write) => !write.answered && !mayTakeEffect(write) && write.arrivedMs <= bornBefore,
+    );
+    for (const write of expired) {
+      write.answered = true;
+      this.#hold(write, -1);
+    }
+    // The failed writes leave gaps in the sequence numbers, so the session cannot continue.
+    this.#abandon(stream);
+    for (const write of expired) write.request.complete(leaderless ? NO_LEADER : NOT_TAKEN);
+  }
+}
+
+/** Whether a message seems lost: no reply has come at all, or writes that were sent much later have been answered. */
+function isLost({ sent, opening, writes, activeMs, answeredSentMs }: Stream, nowMs: number): boolean {
+  const oldest = sent > 0 ? writes[0] : undefined;
+  if (oldest === undefined && !opening) return false;
+  if (nowMs - activeMs >= FORWARD_RETRY_MS) return true;
+  return oldest !== undefined && answeredSentMs - oldest.sentMs >= FORWARD_OVERTAKEN_MS;
+}

@@ -1,0 +1,203 @@
+import { type GroupId, LEVEL_1, type NodeId, REQUEST_MS_MAX } from "../../base/index.ts";
+import { errorReply, INDETERMINATE, type Reply } from "../../execution/commands/index.ts";
+import { originAt } from "../../execution/state-machine/index.ts";
+import type { Forward, ForwardReply } from "../messages/index.ts";
+import type { Request, Rerouted } from "../replica/index.ts";
+import type { RoutingDependencies } from "./dependencies.ts";
+import { FORWARD_OVERTAKEN_MS, FORWARD_RETRY_MS } from "./limits.ts";
+
+export type ForwardDependencies = Pick<RoutingDependencies, "env" | "numbers" | "hints" | "upgrade">;
+/** Sends a command to a node, which may be this one. */
+export type Deliver = (to: NodeId, forward: Forward) => void;
+/** Returns requests that certainly had no effect to the router. */
+export type Requeue = (group: GroupId, items: readonly Rerouted[]) => void;
+
+const TIMED_OUT: Reply = errorReply("CLUSTERDOWN", "The read could not be confirmed in time");
+
+interface Read extends Rerouted {
+  readonly group: GroupId;
+  readonly target: NodeId;
+  /** The ids of the read's attempts, in order. */
+  attempts: readonly number[];
+  /** When the read was last sent. */
+  sentMs: number;
+}
+
+/** The reads of one group that are in flight. */
+interface GroupReads {
+  /** The reads in the order of their arrival. */
+  open: Set<Read>;
+  /** When the last reply arrived. */
+  heardMs: number;
+  /** When the latest read that has been answered was sent. */
+  answeredSentMs: number;
+}
+
+/**
+ * Forwards the reads of this node's clients to the leaders on other nodes. A read has no effect, so when the leader
+ * changes or the link breaks, the reads go back to the router in their original order. If only the reply is missing,
+ * the same leader is asked again. Either reply will do, because both were read after the client asked.
+ *
+ * Writes that their clients have numbered take the same path, because sending them twice does no harm. But they may
+ * have had an effect, so they never go back to the router: the client is told that the outcome is unknown, and retries.
+ */
+export class ForwardReads {
+  readonly #dependencies: ForwardDependencies;
+  readonly #deliver: Deliver;
+  readonly #returned: Requeue;
+  readonly #hold: (item: Rerouted, sign: 1 | -1) => void;
+  #byId: Map<number, Read> = new Map();
+  /** The reads by group, so that a change of one leader does not have to visit all reads. */
+  #groups: Map<GroupId, GroupReads> = new Map();
+  /** The reads that other nodes have returned, in that order. */
+  #givenBack: Map<GroupId, Read[]> = new Map();
+
+  /** `hold` counts the requests in flight. */
+  constructor(
+    dependencies: ForwardDependencies,
+    deliver: Deliver,
+    requeue: Requeue,
+    hold: (item: Rerouted, sign: 1 | -1) => void,
+  ) {
+    this.#dependencies = dependencies;
+    this.#deliver = deliver;
+    this.#returned = requeue;
+    this.#hold = hold;
+  }
+
+  send(group: GroupId, target: NodeId, request: Request, args: readonly Uint8Array[], arrivedMs: number): void {
+    const read: Read = { group, target, request, args, arrivedMs, attempts: [], sentMs: 0 };
+    this.#hold(read, 1);
+    let reads = this.#groups.get(group);
+    if (reads === undefined) {
+      reads = { open: new Set(), heardMs: Number.NEGATIVE_INFINITY, answeredSentMs: Number.NEGATIVE_INFINITY };
+      this.#groups.set(group, reads);
+    }
+    reads.open.add(read);
+    this.#attempt(read);
+  }
+
+  #attempt(read: Read): void {
+    const id = this.#dependencies.numbers.next();
+    read.attempts = read.attempts.length === 0 ? [id] : [...read.attempts, id];
+    read.sentMs = this.#dependencies.env.monotonicMs();
+    this.#byId.set(id, read);
+    const { group, target, args } = read;
+    const { client, slot, spec, traced } = read.request;
+    const origin =
+      read.request.origin && originAt(this.#dependencies.upgrade.levelOf(target) ?? LEVEL_1, read.request.origin);
+    const of = typeof client === "number" ? client : undefined;
+    this.#deliver(target, { id, group, opcode: spec.opcode, slot, origin, client: of, args, traced });
+  }
+
+  /** Returns false if the reply is not for a read in flight. */
+  onAnswer(answer: ForwardReply): boolean {
+    const read = this.#byId.get(answer.id);
+    if (read === undefined) return false;
+    this.#take(read);
+    const reads = this.#groups.get(read.group);
+    if (reads !== undefined) {
+      reads.heardMs = this.#dependencies.env.monotonicMs();
+      reads.answeredSentMs = Math.max(reads.answeredSentMs, read.sentMs);
+    }
+    const { request } = read;
+    if (answer.reply !== undefined) {
+      // The client's later reads may have overtaken a repeated attempt, but not the first.
+      if (answer.late === true || answer.id !== read.attempts[0]) request.retried?.();
+      request.complete(answer.reply);
+    } else if (answer.tooLargeBytes !== undefined && request.postpone !== undefined) {
+      request.postpone(answer.tooLargeBytes);
+    } else {
+      this.#giveBack(read);
+    }
+    return true;
+  }
+
+  /**
+   * Hands the returned reads to the router once per iteration. Doing it for each would be slow, because the router may
+   * hold thousands.
+   */
+  returnGivenBack(): void {
+    if (this.#givenBack.size === 0) return;
+    const givenBack = this.#givenBack;
+    this.#givenBack = new Map();
+    for (const [group, reads] of givenBack) this.#returned(group, reads);
+  }
+
+  #giveBack(read: Read): void {
+    // An earlier attempt of this write may have taken effect.
+    if (read.request.origin !== undefined && read.attempts.length > 1) return read.request.complete(INDETERMINATE);
+    const reads = this.#givenBack.get(read.group);
+    if (reads === undefined) this.#givenBack.set(read.group, [read]);
+    else reads.push(read);
+  }
+
+  /**
+   * Takes back the reads that were sent to a node that no longer leads. Its replies might be later than those of the
+   * new leader.
+   */
+  retarget(group: GroupId): void {
+    const reads = this.#groups.get(group);
+    if (reads === undefined) return;
+    const leader = this.#dependencies.hints.reachableLeader(group);
+    this.#requeue(group, reads, (read) => read.target !== leader);
+  }
+
+  onLinkDown(node: NodeId): void {
+    for (const [group, reads] of this.#groups) this.#requeue(group, reads, (read) => read.target === node);
+  }
+
+  tick(): void {
+    const now = this.#dependencies.env.monotonicMs();
+    // Maps with constant insertions and deletions are rebuilt now and then (docs/inside/speed.md).
+    this.#byId = new Map(this.#byId);
+    this.#groups = new Map(this.#groups);
+    for (const [group, reads] of this.#groups) {
+      reads.open = new Set(reads.open);
+      this.#expire(reads, now - REQUEST_MS_MAX);
+      this.retarget(group);
+      for (const read of reads.open) {
+        if (!isLost(read, reads, now)) continue;
+        this.#attempt(read);
+      }
+    }
+  }
+
+  #expire({ open }: GroupReads, arrivedBeforeMs: number): void {
+    for (const read of open) {
+      if (read.arrivedMs > arrivedBeforeMs) continue;
+      this.#take(read);
+      read.request.complete(read.request.origin === undefined ? TIMED_OUT : INDETERMINATE);
+    }
+  }
+
+  #requeue(group: GroupId, { open }: GroupReads, which: (read: Read) => boolean): void {
+    const taken: Read[] = [];
+    for (const read of open) {
+      if (!which(read)) continue;
+      this.#take(read);
+      // A write may have taken effect, so only its client may retry it. The router might reject it with an error that
+      // says it had none.
+      if (read.request.origin === undefined) taken.push(read);
+      else read.request.complete(INDETERMINATE);
+    }
+    if (taken.length > 0) this.#returned(group, taken);
+  }
+
+  #take(read: Read): void {
+    for (const id of read.attempts) this.#byId.delete(id);
+    const { open } = this.#groups.get(read.group) as GroupReads;
+    open.delete(read);
+    if (open.size === 0) this.#groups.delete(read.group);
+    this.#hold(read, -1);
+  }
+}
+
+/**
+ * Whether the read's message seems lost: no reply has come at all, or reads that were sent much later have been
+ * answered. The read may also just be waiting at the leader. Then the reply to the first attempt counts.
+ */
+function isLost(read: Read, { heardMs, answeredSentMs }: GroupReads, nowMs: number): boolean {
+  const silentMs = nowMs - Math.max(read.sentMs, heardMs);
+  return silentMs >= FORWARD_RETRY_MS || answeredSentMs - read.sentMs >= FORWARD_OVERTAKEN_MS;
+}

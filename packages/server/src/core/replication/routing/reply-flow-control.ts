@@ -1,0 +1,148 @@
+import { type NodeId, VALUE_BYTES_MAX } from "../../base/index.ts";
+import type { PeerLinks } from "../../env/index.ts";
+import { replyBytes } from "../../execution/commands/index.ts";
+import { encodeForwardReply, type ForwardReply } from "../messages/index.ts";
+
+const KIB = 1024;
+const MIB = 1024 * 1024;
+
+/**
+ * Replies to a peer wait while more than this is queued on its link, because Raft messages share the link. One value of
+ * the largest size fits.
+ */
+export const REPLIES_QUEUE_BYTES_MAX: number = VALUE_BYTES_MAX + 64 * KIB;
+
+/** Replies of at least this size queue behind each other. Smaller ones may overtake them. */
+export const REPLY_LARGE_BYTES_MIN: number = 64 * KIB;
+/** Small replies are sent while at most this much is queued, which leaves room for them after a large one. */
+export const REPLIES_SMALL_QUEUE_BYTES_MAX: number = REPLIES_QUEUE_BYTES_MAX + 4 * MIB;
+/** After this many bytes of small replies, a large one is sent. */
+export const REPLIES_PASSED_BYTES_MAX: number = 16 * MIB;
+/** The limit for the waiting replies to all peers together. Replies beyond it have to be requested again. */
+export const REPLIES_HELD_BYTES_MAX: number = 128 * MIB;
+
+interface Held {
+  readonly answer: ForwardReply;
+  /** The approximate size in memory and on the link. */
+  readonly bytes: number;
+}
+
+/** The replies that wait for one node, oldest first. */
+interface Waiting {
+  readonly small: Held[];
+  readonly large: Held[];
+  /** The bytes of small replies that have overtaken the first large one. */
+  passedBytes: number;
+}
+
+/**
+ * Flow control for the replies to forwarded commands. Replies can be megabytes long and share their links with Raft
+ * messages, so beyond a few megabytes they wait here. Small replies overtake large ones, or one client with large reads
+ * would delay all clients of the same node. They do so only up to a limit, so that large ones are not starved.
+ *
+ * If too much is waiting, a read is told to try again, and its sender does so when its client can take the reply. Any
+ * other reply is dropped like a lost message: the write is sent again and answered from its session. Waiting replies
+ * refer to their values, which are copied only when they are sent.
+ */
+export class ReplyFlowControl {
+  /** Counters since the start of the process. */
+  dropped = 0;
+  postponed = 0;
+  readonly #links: PeerLinks;
+  readonly #waiting: Map<NodeId, Waiting> = new Map();
+  #heldBytes = 0;
+
+  constructor(links: PeerLinks) {
+    this.#links = links;
+  }
+
+  get heldBytes(): number {
+    return this.#heldBytes;
+  }
+
+  /** `repeatable` says that the command may be run again. */
+  send(to: NodeId, answer: ForwardReply, repeatable: boolean): void {
+    const bytes = answer.reply === undefined ? 0 : replyBytes(answer.reply);
+    const held: Held = { answer, bytes };
+    const waiting = this.#waiting.get(to);
+    if ((waiting === undefined || mayPass(waiting, bytes)) && this.#hasRoom(to, bytes)) {
+      if (waiting !== undefined) waiting.passedBytes += bytes;
+      this.#links.send(to, encodeForwardReply(answer), undefined, true);
+    } else {
+      this.#hold(to, held, repeatable);
+    }
+  }
+
+  /**
+   * Sends the replies that the links have room for now. It is called at the end of each iteration, after the links were
+   * flushed.
+   */
+  pump(): void {
+    if (this.#waiting.size === 0) return;
+    for (const [to, waiting] of this.#waiting) {
+      this.#pump(to, waiting);
+      if (waiting.small.length + waiting.large.length === 0) this.#waiting.delete(to);
+    }
+    this.#links.flush();
+  }
+
+  /** Drops the waiting replies. The other node sends its requests again. */
+  onLinkDown(node: NodeId): void {
+    const waiting = this.#waiting.get(node);
+    if (waiting === undefined) return;
+    for (const { bytes } of waiting.small) this.#heldBytes -= bytes;
+    for (const { bytes } of waiting.large) this.#heldBytes -= bytes;
+    this.#waiting.delete(node);
+  }
+
+  #hasRoom(to: NodeId, bytes: number): boolean {
+    const queued = this.#links.queuedBytes(to);
+    if (bytes < REPLY_LARGE_BYTES_MIN) return queued + bytes <= REPLIES_SMALL_QUEUE_BYTES_MAX;
+    return queued === 0 || queued + bytes <= REPLIES_QUEUE_BYTES_MAX;
+  }
+
+  #hold(to: NodeId, held: Held, repeatable: boolean): void {
+    let waiting = this.#waiting.get(to);
+    if (waiting === undefined) {
+      waiting = { small: [], large: [], passedBytes: 0 };
+      this.#waiting.set(to, waiting);
+    }
+    const { bytes } = held;
+    const lane = bytes < REPLY_LARGE_BYTES_MIN ? waiting.small : waiting.large;
+    if (this.#heldBytes + bytes <= REPLIES_HELD_BYTES_MAX) {
+      this.#heldBytes += bytes;
+      lane.push(held);
+    } else if (repeatable) {
+      // This notice queues behind the waiting replies. If it were sent at once, the read would come back at once.
+      this.postponed += 1;
+      waiting.large.push({ answer: { id: held.answer.id, reply: undefined, tooLargeBytes: bytes }, bytes: 0 });
+    } else {
+      this.dropped += 1;
+    }
+  }
+
+  #pump(to: NodeId, waiting: Waiting): void {
+    const { small, large } = waiting;
+    let [smallSent, largeSent] = [0, 0];
+    for (;;) {
+      const [nextSmall, nextLarge] = [small[smallSent], large[largeSent]];
+      const turn =
+        nextSmall === undefined || (nextLarge !== undefined && waiting.passedBytes >= REPLIES_PASSED_BYTES_MAX);
+      const next = turn ? nextLarge : nextSmall;
+      if (next === undefined || !this.#hasRoom(to, next.bytes)) break;
+      this.#links.send(to, encodeForwardReply(next.answer), undefined, true);
+      this.#heldBytes -= next.bytes;
+      if (turn) largeSent += 1;
+      else smallSent += 1;
+      waiting.passedBytes = turn ? 0 : waiting.passedBytes + next.bytes;
+    }
+    small.splice(0, smallSent);
+    large.splice(0, largeSent);
+  }
+}
+
+/** Whether a reply of this size may be sent before all that are waiting. */
+function mayPass({ small, large, passedBytes }: Waiting, bytes: number): boolean {
+  if (small.length > 0 || bytes >= REPLY_LARGE_BYTES_MIN) return false;
+  return large.length === 0 || passedBytes < REPLIES_PASSED_BYTES_MAX;
+}

@@ -1,0 +1,172 @@
+import {
+  type GroupId,
+  LEADERLESS_HOLD_MS,
+  type NodeId,
+  type RateLimitedLog,
+  REQUEST_MS_MAX,
+} from "../../base/index.ts";
+import type { CommandSpec } from "../../execution/commands/index.ts";
+import { encodeForward, type Forward, type ForwardReply } from "../messages/index.ts";
+import type { Request, Rerouted } from "../replica/index.ts";
+import { ArrivalClock } from "./arrival-clock.ts";
+import type { RoutingDependencies } from "./dependencies.ts";
+import { ForwardIn } from "./forward-in.ts";
+import { ForwardOut } from "./forward-out.ts";
+import { ReplyFlowControl } from "./reply-flow-control.ts";
+import { Router } from "./router.ts";
+
+export interface RequestCounts {
+  /** Requests that are waiting for a reachable leader. */
+  readonly waiting: number;
+  /** Requests that were forwarded to another node and have no reply yet. */
+  readonly forwardsInFlight: number;
+  /** All forwarding attempts. A request that is returned and forwarded again counts twice. */
+  readonly forwardsTotal: number;
+  /** Bytes of replies to other nodes that are waiting for capacity on their link. */
+  readonly repliesHeldBytes: number;
+  readonly repliesPostponed: number;
+  readonly repliesDropped: number;
+}
+
+/**
+ * The entry point of routing. It connects the router, the commands that this node forwards, and the commands that are
+ * forwarded to it. A node may also forward to itself.
+ */
+export class Requests {
+  readonly #dependencies: RoutingDependencies;
+  readonly #arrivals: ArrivalClock;
+  readonly #router: Router;
+  readonly #out: ForwardOut;
+  readonly #in: ForwardIn;
+  readonly #answers: ReplyFlowControl;
+  /**
+   * This node's replies to itself. They are delivered in the next iteration, never inside the call that sent the
+   * request.
+   */
+  #selfAnswers: ForwardReply[] = [];
+  /** When the latest traced request will have been answered. Undefined once that time has passed. */
+  #tracingUntilMs: number | undefined;
+
+  constructor(
+    dependencies: RoutingDependencies,
+    commandOf: (opcode: number) => CommandSpec | undefined,
+    complaints: Pick<RateLimitedLog, "log">,
+  ) {
+    this.#dependencies = dependencies;
+    this.#answers = new ReplyFlowControl(dependencies.links);
+    this.#arrivals = new ArrivalClock(() => dependencies.env.monotonicMs());
+    this.#out = new ForwardOut(
+      dependencies,
+      (to, forward) => this.#deliver(to, forward),
+      (group, items) => this.#router.requeue(group, items),
+    );
+    this.#router = new Router(dependencies, this.#arrivals, this.#out);
+    this.#in = new ForwardIn(dependencies, commandOf, complaints, (to, answer, repeatable) =>
+      this.#answer(to, answer, repeatable),
+    );
+  }
+
+  /** The requests that wait for a route. */
+  get waiting(): number {
+    return this.#router.waiting;
+  }
+
+  /** The requests that have been forwarded and have no reply yet. */
+  get forwarded(): number {
+    return this.#out.open;
+  }
+
+  get counts(): RequestCounts {
+    return {
+      waiting: this.waiting,
+      forwardsInFlight: this.forwarded,
+      forwardsTotal: this.#out.taken,
+      repliesHeldBytes: this.#answers.heldBytes,
+      repliesPostponed: this.#answers.postponed,
+      repliesDropped: this.#answers.dropped,
+    };
+  }
+
+  /** A request that is open here may be traced (`Request.traced`), so scripts record the commands that they call. */
+  get isTracing(): boolean {
+    return this.#tracingUntilMs !== undefined;
+  }
+
+  #trace(): void {
+    this.#tracingUntilMs = this.#dependencies.env.monotonicMs() + LEADERLESS_HOLD_MS + REQUEST_MS_MAX;
+  }
+
+  route(group: GroupId, request: Request, args: readonly Uint8Array[]): void {
+    if (request.traced === true) this.#trace();
+    this.#router.route(group, request, args);
+  }
+
+  /** See `HostingNode.reroute`. */
+  reroute(group: GroupId, items: readonly Rerouted[]): void {
+    if (items.length > 0) this.#router.requeue(group, items);
+  }
+
+  /** Routes the group's waiting requests again, because its leader has changed or a link has gone up or down. */
+  retry(group: GroupId): void {
+    this.#out.retarget(group);
+    this.#router.drain(group);
+  }
+
+  /** The group's writes that were in doubt have been resolved, so later ones may proceed. */
+  settled(group: GroupId): void {
+    this.#router.drain(group);
+  }
+
+  onForward(from: NodeId, forward: Forward): void {
+    if (forward.traced === true) this.#trace();
+    const request = this.#in.receive(from, forward);
+    if (from === this.#dependencies.self) this.#router.routeOwn(forward.group, request, forward.args);
+    else this.#router.route(forward.group, request, forward.args);
+  }
+
+  onAnswer(answer: ForwardReply): void {
+    this.#out.onAnswer(answer);
+  }
+
+  onLinkDown(node: NodeId): void {
+    this.#answers.onLinkDown(node);
+    this.#out.onLinkDown(node);
+  }
+
+  /**
+   * Handles the requests that other nodes have returned, and this node's replies to itself. The node calls it once per
+   * iteration, before the replicas run.
+   */
+  takeBack(): void {
+    this.#arrivals.moveOn();
+    const answers = this.#selfAnswers;
+    this.#selfAnswers = [];
+    for (const answer of answers) this.#out.onAnswer(answer);
+    this.#out.returnGivenBack();
+  }
+
+  /** The node calls this at the end of each iteration, after it has flushed the links. */
+  pumpReplies(): void {
+    this.#arrivals.moveOn();
+    this.#answers.pump();
+  }
+
+  tick(): void {
+    const untilMs = this.#tracingUntilMs;
+    if (untilMs !== undefined && this.#dependencies.env.monotonicMs() >= untilMs) this.#tracingUntilMs = undefined;
+    this.#router.tick();
+    this.#out.tick();
+  }
+
+  #deliver(to: NodeId, forward: Forward): void {
+    if (to === this.#dependencies.self) this.onForward(to, forward);
+    else this.#dependencies.links.send(to, encodeForward(forward), undefined, true);
+    this.#dependencies.env.requestIteration();
+  }
+
+  #answer(to: NodeId, answer: ForwardReply, repeatable: boolean): void {
+    if (to === this.#dependencies.self) this.#selfAnswers.push(answer);
+    else this.#answers.send(to, answer, repeatable);
+    this.#dependencies.env.requestIteration();
+  }
+}

@@ -1,0 +1,339 @@
+import { beforeEach, expect, test } from "vitest";
+import {
+  type GroupId,
+  groupId,
+  LEADERLESS_HOLD_MS,
+  LEVEL_NEWEST,
+  type NodeId,
+  nodeId,
+  SherdError,
+  slot,
+  utf8,
+  utf8Bytes,
+} from "../../base/index.ts";
+import {
+  type CommandSpec,
+  commandByName,
+  type ErrorReply,
+  type Reply,
+  transactions,
+} from "../../execution/commands/index.ts";
+import { Opcode } from "../../execution/state-machine/index.ts";
+import type { ClusterMap } from "../cluster/index.ts";
+import { ClockSkewMonitor } from "../leadership/clock-skew.ts";
+import { LeaderEligibility } from "../leadership/leader-eligibility.ts";
+import type { Replica, Request } from "../replica/index.ts";
+import type { RoutingDependencies } from "./dependencies.ts";
+import { Router } from "./router.ts";
+
+const GROUP = groupId(1);
+const SELF = nodeId("a".repeat(40));
+const OTHER = nodeId("b".repeat(40));
+const SET = commandByName(utf8Bytes("set")) as CommandSpec;
+const GET = commandByName(utf8Bytes("get")) as CommandSpec;
+const REFUSAL: ErrorReply = { type: "error", kind: "MISCONF", text: "no room" };
+
+/** What the router sees of the replica here, and what it gave to it. */
+interface FakeReplica {
+  leads: boolean;
+  accepts: boolean;
+  unsettled: boolean;
+  hasRoomForReads: boolean;
+  serves: boolean;
+  /** Of its state. */
+  level: number;
+  readonly given: string[];
+  /** When the reads among them came. */
+  readonly arrivedMs: number[];
+}
+
+let now: number;
+let replica: FakeReplica | undefined;
+let remote: NodeId | undefined;
+let fitness: LeaderEligibility;
+/** Replicas of the group, in the map. */
+let members: readonly number[];
+/** Writes run in the node's session with the shard. */
+let busy: boolean;
+let forwarded: string[];
+/** `name reply`, in the order of their completion. */
+let done: string[];
+let proposed: Request[];
+/** Why the newest level will not be in force soon. */
+let obstacle: string | undefined;
+let router: Router;
+
+beforeEach(() => {
+  now = 0;
+  replica = {
+    leads: true,
+    accepts: true,
+    unsettled: false,
+    hasRoomForReads: true,
+    serves: true,
+    level: LEVEL_NEWEST,
+    given: [],
+    arrivedMs: [],
+  };
+  remote = undefined;
+  forwarded = [];
+  done = [];
+  proposed = [];
+  fitness = new LeaderEligibility(new ClockSkewMonitor());
+  members = [1, 2, 3];
+  busy = false;
+  const map = {
+    get current(): ClusterMap {
+      const addresses = { host: "10.0.0.2", clusterPort: 7379 };
+      const shards = [{ group: GROUP, replicas: members }];
+      return { shards, nodes: new Map([[OTHER, { addresses }]]) } as unknown as ClusterMap;
+    },
+  };
+  const replicas = { get: () => replicaHere() } as unknown as ReadonlyMap<GroupId, Replica>;
+  const hints = { reachableLeader: () => (replica?.leads === true ? SELF : remote), fitness };
+  obstacle = "c is old";
+  const upgrade = {
+    levelOf: () => LEVEL_NEWEST,
+    obstacleTo() {
+      return obstacle;
+    },
+  };
+  const dependencies = { self: SELF, name: "here", map, replicas, hints, upgrade } as unknown as RoutingDependencies;
+  const forward = (args: readonly Uint8Array[]): void => void forwarded.push(utf8(args[0]!));
+  const out = {
+    full: false,
+    busy: () => busy,
+    write: (_group: GroupId, _request: Request, args: readonly Uint8Array[]) => forward(args),
+    read: (_group: GroupId, _to: NodeId, _request: Request, args: readonly Uint8Array[]) => forward(args),
+  };
+  router = new Router(dependencies, { nowMs: () => now }, out);
+});
+
+function replicaHere(): Replica | undefined {
+  if (replica === undefined) return undefined;
+  const { given, arrivedMs, level } = replica;
+  const requests = {
+    ...replica,
+    submitWrite: (request: Request, args: readonly Uint8Array[]) => {
+      proposed.push(request);
+      given.push(utf8(args[0]!));
+    },
+    submitRead: (_request: Request, args: readonly Uint8Array[], atMs: number) => {
+      given.push(utf8(args[0]!));
+      arrivedMs.push(atMs);
+    },
+    readStale: (_request: Request, args: readonly Uint8Array[]) => void given.push(utf8(args[0]!)),
+  };
+  const damage = new SherdError("SHERD_STORE_DAMAGED", "a block");
+  return { ...replica, group: GROUP, machine: { level }, damage, requests } as unknown as Replica;
+}
+
+const shown = (reply: Reply): string => (reply.type === "error" ? reply.kind : reply.type);
+
+function client(name: string, spec: CommandSpec = SET): Request {
+  const complete = (reply: Reply): void => void done.push(`${name} ${shown(reply)}`);
+  const retried = (): void => void done.push(`${name} retried`);
+  const args = [utf8Bytes(name), utf8Bytes("v")];
+  return { spec, args, slot: slot(1), redirect: false, stale: false, complete, retried };
+}
+
+/** As this node forwards to itself. */
+function own(name: string, origin = { session: 1, sequence: 1, ackedBelow: 1 }): Request {
+  const giveBack = (): void => void done.push(`${name} given back`);
+  return { ...client(name), origin, giveBack };
+}
+
+const route = (request: Request): void => router.route(GROUP, request, request.args);
+const routeOwn = (request: Request): void => router.routeOwn(GROUP, request, request.args);
+
+test("what this node forwarded to itself does not queue behind requests that wait for its answer", () => {
+  replica!.leads = false;
+  route(client("waits"));
+  replica!.leads = true;
+  routeOwn(own("own"));
+  expect(replica!.given).toEqual(["own"]);
+  router.drain(GROUP);
+  expect(replica!.given).toEqual(["own", "waits"]);
+});
+
+test("what this node forwarded to itself is given back when it does not lead, or cannot take more now", () => {
+  replica!.accepts = false;
+  routeOwn(own("no room"));
+  replica!.leads = false;
+  routeOwn(own("not led"));
+  replica = undefined;
+  routeOwn(own("not here"));
+  remote = OTHER;
+  routeOwn(own("led elsewhere"));
+  expect(done).toEqual(["no room given back", "not led given back", "not here given back", "led elsewhere given back"]);
+  expect(router.waiting).toBe(0);
+  expect(forwarded).toEqual([]);
+});
+
+test("a leader refuses a client's command at once, one of a session by a proposal in its place", () => {
+  fitness.diskFull = true;
+  route(client("direct"));
+  expect(done).toEqual(["direct MISCONF"]);
+  expect(replica!.given).toEqual([]);
+  const origin = { session: 9, sequence: 4, ackedBelow: 3 };
+  routeOwn(own("forwarded", origin));
+  expect(replica!.given).toEqual(["MISCONF"]);
+  expect(proposed[0]).toMatchObject({ origin, spec: { opcode: Opcode.refuse }, slot: slot(1) });
+  proposed[0]!.complete(REFUSAL);
+  proposed[0]!.giveBack!();
+  expect(done.slice(1)).toEqual(["forwarded MISCONF", "forwarded given back"]);
+});
+
+test("a write that older replicas would stop at waits for the shard's level, also within a transaction; a read does not", () => {
+  const newer: CommandSpec = { ...SET, level: LEVEL_NEWEST };
+  const exec: CommandSpec = { ...transactions.write, commandsIn: () => [{ spec: newer, args: [] }] };
+  replica!.level = LEVEL_NEWEST - 1;
+  route(client("known"));
+  route(client("new", newer));
+  route(client("exec", exec));
+  route(client("read", { ...GET, level: LEVEL_NEWEST }));
+  expect(done).toEqual(["new ERR", "exec ERR"]);
+  replica!.level = LEVEL_NEWEST;
+  route(client("new", newer));
+  expect(replica!.given).toEqual(["known", "read", "new"]);
+});
+
+test("who is refused for the level is told at once what stands in its way, and after its time if nothing is known to", () => {
+  const texts: string[] = [];
+  const complete = (reply: Reply): void => void texts.push(reply.type === "error" ? reply.text : reply.type);
+  replica!.level = LEVEL_NEWEST - 1;
+  route({ ...client("write", { ...SET, level: LEVEL_NEWEST }), complete });
+  expect(texts).toEqual([expect.stringMatching(/^SHERD_LEVEL_NOT_YET: c is old\. .*sherd cluster upgrade/)]);
+  obstacle = undefined;
+  route({ ...client("write", { ...SET, level: LEVEL_NEWEST }), complete });
+  expect(texts).toHaveLength(1);
+  now = LEADERLESS_HOLD_MS;
+  router.tick();
+  expect(texts[1]).toMatch(/^SHERD_LEVEL_NOT_YET: the newest level is not in force yet\./);
+});
+
+test("such a write waits while the level is about to rise, as in a new cluster", () => {
+  replica!.level = LEVEL_NEWEST - 1;
+  obstacle = undefined;
+  route(client("write", { ...SET, level: LEVEL_NEWEST }));
+  router.tick();
+  expect([replica!.given, done]).toEqual([[], []]);
+  replica!.level = LEVEL_NEWEST;
+  router.tick();
+  expect(replica!.given).toEqual(["write"]);
+});
+
+test("only the leader refuses: elsewhere a command finds its way", () => {
+  fitness.diskFull = true;
+  replica!.leads = false;
+  remote = OTHER;
+  route(client("w1"));
+  expect(forwarded).toEqual(["w1"]);
+});
+
+test("what comes back goes before what waits, in its order, and reads are told that they are tried again", () => {
+  replica!.leads = false;
+  route(client("later"));
+  const items = [client("r1", GET), client("r2", GET)].map((request) => ({
+    request,
+    args: request.args,
+    arrivedMs: 0,
+  }));
+  router.requeue(GROUP, items);
+  expect(done).toEqual(["r1 retried", "r2 retried"]);
+  replica!.leads = true;
+  router.drain(GROUP);
+  expect(replica!.given).toEqual(["r1", "r2", "later"]);
+  expect(router.waiting).toBe(0);
+});
+
+test("without a leader a request is refused after its time, counted from when it first came", () => {
+  replica!.leads = false;
+  now = 1_000;
+  route(client("young"));
+  const old = client("old", GET);
+  router.requeue(GROUP, [{ request: old, args: old.args, arrivedMs: 0 }]);
+  now = LEADERLESS_HOLD_MS;
+  router.tick();
+  expect(done).toEqual(["old retried", "old CLUSTERDOWN"]);
+  expect(router.waiting).toBe(1);
+});
+
+test("a request that found no room in its time is told so, and not that nobody leads", () => {
+  const texts: string[] = [];
+  const complete = (reply: Reply): void => void texts.push(reply.type === "error" ? reply.text : reply.type);
+  replica!.accepts = false;
+  route({ ...client("here"), complete });
+  now = LEADERLESS_HOLD_MS;
+  router.tick();
+  replica!.leads = false;
+  route({ ...client("nobody leads"), complete });
+  now += LEADERLESS_HOLD_MS;
+  router.tick();
+  expect(texts).toEqual(["The shard's leader has too much to do", "The shard has no leader"]);
+});
+
+test("a read that waits for its way is as old as when it came", () => {
+  replica!.accepts = false;
+  now = 1_000;
+  route(client("waits", GET));
+  replica!.accepts = true;
+  now = 1_500;
+  router.drain(GROUP);
+  route(client("comes", GET));
+  expect(replica!.given).toEqual(["waits", "comes"]);
+  expect(replica!.arrivedMs).toEqual([1_000, 1_500]);
+});
+
+test("reads of READONLY connections wait here, in order, while the replica has no room for them", () => {
+  replica!.leads = false;
+  replica!.hasRoomForReads = false;
+  remote = OTHER;
+  route({ ...client("r1", GET), stale: true });
+  replica!.hasRoomForReads = true;
+  route({ ...client("r2", GET), stale: true });
+  expect(replica!.given).toEqual([]);
+  expect(router.waiting).toBe(2);
+  router.tick();
+  expect(replica!.given).toEqual(["r1", "r2"]);
+  expect(forwarded).toEqual([]);
+});
+
+test("a shard whose only replica does not serve says why at once; with others the request goes there", () => {
+  replica!.leads = false;
+  replica!.serves = false;
+  remote = OTHER;
+  route(client("w1"));
+  expect(forwarded).toEqual(["w1"]);
+  members = [1];
+  route(client("w2"));
+  route(client("r", GET));
+  expect(done).toEqual(["w2 CLUSTERDOWN", "r CLUSTERDOWN"]);
+  expect(forwarded).toEqual(["w1"]);
+});
+
+test("a write stays behind those of its shard that run in the session, whoever leads by now", () => {
+  busy = true;
+  route(client("w1"));
+  expect(replica!.given).toEqual([]);
+  replica!.leads = false;
+  router.drain(GROUP);
+  expect(forwarded).toEqual(["w1"]);
+  busy = false;
+  replica!.leads = true;
+  route(client("w2"));
+  expect(replica!.given).toEqual(["w2"]);
+});
+
+test("writes wait until it is known what became of those that were proposed here; redirected clients and reads do not", () => {
+  replica!.leads = false;
+  replica!.unsettled = true;
+  remote = OTHER;
+  route(client("w1"));
+  expect(router.waiting).toBe(1);
+  router.route(groupId(2), { ...client("moved"), redirect: true }, []);
+  expect(done).toEqual(["moved MOVED"]);
+  replica!.unsettled = false;
+  router.drain(GROUP);
+  expect(forwarded).toEqual(["w1"]);
+});

@@ -1,0 +1,289 @@
+import {
+  type GroupId,
+  LEADERLESS_HOLD_MS,
+  LEVEL_3,
+  LEVEL_NEWEST,
+  META_GROUP,
+  mark,
+  SherdError,
+  WAITING_BYTES_MAX,
+  WAITING_REQUESTS_MAX,
+} from "../../base/index.ts";
+import { type ErrorReply, err, errorReply, levelOf, movedReply, type Reply } from "../../execution/commands/index.ts";
+import { membersOf } from "../cluster/index.ts";
+import type { Replica, Request, Rerouted } from "../replica/index.ts";
+import type { ArrivalClock } from "./arrival-clock.ts";
+import type { RoutingDependencies } from "./dependencies.ts";
+import { ForwardedRequest, Refusal } from "./forward-in.ts";
+import type { ForwardOut } from "./forward-out.ts";
+
+const NO_LEADER: Reply = { type: "error", kind: "CLUSTERDOWN", text: "The shard has no leader" };
+const NO_ROOM: Reply = { type: "error", kind: "CLUSTERDOWN", text: "The shard's leader has too much to do" };
+const TOO_MANY: Reply = { type: "error", kind: "CLUSTERDOWN", text: "Too many requests wait for the shard" };
+
+/** The reason that is given if nothing is known to prevent the upgrade. */
+const NOT_YET = "the newest level is not in force yet";
+
+/**
+ * This node's relation to a shard. `unsettled`: it has led, and some of its proposals are in doubt. `lost`: the shard's
+ * only replica is here and does not serve.
+ */
+type Standing = "leads" | "unsettled" | "follows" | "lost" | "absent";
+
+/**
+ * The kinds of requests that are routed differently:
+ * - `given`: forwarded by another node, or by this node to itself.
+ * - `stale`: a read that any replica may serve.
+ * - `write`: a write whose order the node has to keep.
+ * - `behind`: such a write while earlier ones are in flight in this node's session with the shard.
+ * - `free`: a request whose order the node does not have to keep.
+ */
+type Kind = "given" | "stale" | "write" | "behind" | "free";
+
+/**
+ * `away` goes to the leader's node, by MOVED or by forwarding. `join` goes into this node's session, whichever node
+ * leads. `back` returns the request to the node that forwarded it.
+ */
+type Route = "here" | "stale" | "away" | "join" | "back" | "lost" | "wait";
+
+const ROUTES: Readonly<Record<Kind, Readonly<Record<Standing, Route>>>> = {
+  given: { leads: "here", unsettled: "back", follows: "back", lost: "back", absent: "back" },
+  stale: { leads: "here", unsettled: "stale", follows: "stale", lost: "lost", absent: "away" },
+  // Writes that were proposed here may have to be sent again, and must go first.
+  write: { leads: "here", unsettled: "wait", follows: "away", lost: "lost", absent: "away" },
+  // The forwarded writes must be answered before later ones go directly to the local leader.
+  behind: { leads: "wait", unsettled: "join", follows: "join", lost: "join", absent: "join" },
+  free: { leads: "here", unsettled: "away", follows: "away", lost: "lost", absent: "away" },
+};
+
+/**
+ * Routes each request: to the local replica if it leads, to the leader's node, or back to a client that wants
+ * redirections. Requests without a route wait in order. After LEADERLESS_HOLD_MS they fail with CLUSTERDOWN, which
+ * promises that they had no effect.
+ */
+export class Router {
+  readonly #dependencies: RoutingDependencies;
+  readonly #arrivals: Pick<ArrivalClock, "nowMs">;
+  readonly #out: Pick<ForwardOut, "busy" | "full" | "write" | "read">;
+  readonly #queues: Map<GroupId, Rerouted[]> = new Map();
+  #waiting = 0;
+  #waitingBytes = 0;
+
+  constructor(
+    dependencies: RoutingDependencies,
+    arrivals: Pick<ArrivalClock, "nowMs">,
+    out: Pick<ForwardOut, "busy" | "full" | "write" | "read">,
+  ) {
+    this.#dependencies = dependencies;
+    this.#arrivals = arrivals;
+    this.#out = out;
+  }
+
+  get waiting(): number {
+    return this.#waiting;
+  }
+
+  route(group: GroupId, request: Request, args: readonly Uint8Array[]): void {
+    const queue = this.#queues.get(group);
+    const arrivedMs = this.#arrivals.nowMs();
+    if (queue === undefined && this.#dispatch(group, request, args, arrivedMs)) return;
+    if (this.#waiting >= WAITING_REQUESTS_MAX || this.#waitingBytes >= WAITING_BYTES_MAX) {
+      return refuse(request, TOO_MANY);
+    }
+    this.#push(group, [{ request, args, arrivedMs }]);
+  }
+
+  /**
+   * Routes a write that this node has forwarded to itself because it has become the leader. Its session keeps its
+   * order. It must not queue behind other requests, because those may be waiting for its reply.
+   */
+  routeOwn(group: GroupId, request: Request, args: readonly Uint8Array[]): void {
+    if (!this.#dispatch(group, request, args, this.#arrivals.nowMs())) request.giveBack?.();
+  }
+
+  /** Queues requests that have had no effect ahead of all waiting ones. */
+  requeue(group: GroupId, items: readonly Rerouted[]): void {
+    const again: Rerouted[] = [];
+    for (const item of items) {
+      if (item.request.giveBack !== undefined) item.request.giveBack();
+      else {
+        item.request.retried?.();
+        again.push(item);
+      }
+    }
+    if (again.length === 0) return;
+    const queue = this.#queues.get(group) ?? [];
+    this.#queues.delete(group);
+    for (const item of queue) this.#count(item, -1);
+    this.#push(group, again.concat(queue));
+  }
+
+  /** Tries the group's waiting requests again in order, because its leader, a link or its capacity has changed. */
+  drain(group: GroupId): void {
+    const queue = this.#queues.get(group);
+    if (queue === undefined) return;
+    let done = 0;
+    for (const item of queue) {
+      if (!this.#dispatch(group, item.request, item.args, item.arrivedMs)) break;
+      this.#count(item, -1);
+      done += 1;
+    }
+    if (done === queue.length) this.#queues.delete(group);
+    else if (done > 0) this.#queues.set(group, queue.slice(done));
+  }
+
+  tick(): void {
+    const limit = this.#arrivals.nowMs() - LEADERLESS_HOLD_MS;
+    for (const group of Array.from(this.#queues.keys())) {
+      this.drain(group);
+      const queue = this.#queues.get(group) ?? [];
+      const expired = queue.filter((item) => item.arrivedMs <= limit);
+      if (expired.length === 0) continue;
+      const kept = queue.filter((item) => item.arrivedMs > limit);
+      if (kept.length === 0) this.#queues.delete(group);
+      else this.#queues.set(group, kept);
+      mark("router: no leader for too long");
+      const led = this.#dependencies.hints.reachableLeader(group) !== undefined;
+      for (const item of expired) {
+        this.#count(item, -1);
+        refuse(item.request, this.#isTooNew(group, item) ? tooNew(NOT_YET) : led ? NO_ROOM : NO_LEADER);
+      }
+    }
+  }
+
+  #isTooNew(group: GroupId, { request, args }: Rerouted): boolean {
+    const replica = this.#dependencies.replicas.get(group);
+    return replica?.leads === true && replica.requests.accepts && isTooNew(replica, request, args);
+  }
+
+  #push(group: GroupId, items: readonly Rerouted[]): void {
+    const queue = this.#queues.get(group);
+    if (queue === undefined) this.#queues.set(group, [...items]);
+    else queue.push(...items);
+    for (const item of items) this.#count(item, 1);
+  }
+
+  #count(item: Rerouted, sign: 1 | -1): void {
+    this.#waiting += sign;
+    for (const arg of item.args) this.#waitingBytes += sign * arg.length;
+  }
+
+  /** Returns false if the request has no route at present. */
+  #dispatch(group: GroupId, request: Request, args: readonly Uint8Array[], arrivedMs: number): boolean {
+    const replica = this.#dependencies.replicas.get(group);
+    const standing = this.#standing(replica);
+    const way = ROUTES[this.#kind(group, request)][standing];
+    switch (way) {
+      case "here":
+        return this.#submit(replica as Replica, request, args, arrivedMs);
+      case "stale":
+        if (replica?.requests.hasRoomForReads !== true) return false;
+        replica.requests.readStale(request, args, arrivedMs);
+        return true;
+      case "away":
+        return this.#leave(group, request, args, arrivedMs);
+      case "join":
+        if (this.#out.full) return false;
+        this.#out.write(group, request, args, arrivedMs);
+        return true;
+      case "back":
+        request.giveBack?.();
+        return true;
+      case "lost":
+        refuse(request, lostReply(replica as Replica));
+        return true;
+      case "wait":
+        if (standing === "unsettled") mark("router: waits for unsettled writes");
+        return false;
+    }
+  }
+
+  #standing(replica: Replica | undefined): Standing {
+    if (replica === undefined) return "absent";
+    if (replica.leads) return "leads";
+    if (!replica.serves && membersOf(this.#dependencies.map.current, replica.group).length <= 1) return "lost";
+    if (replica.requests.hasWritesInDoubt) return "unsettled";
+    return replica.serves ? "follows" : "absent";
+  }
+
+  #kind(group: GroupId, request: Request): Kind {
+    if (request.giveBack !== undefined) return "given";
+    if (!request.spec.flags.includes("write")) return request.stale ? "stale" : "free";
+    // A client that follows redirections, or has its own session, keeps the order itself where it matters.
+    if (request.redirect || request.origin !== undefined) return "free";
+    if (!this.#out.busy(group)) return "write";
+    mark("router: write stays in the session");
+    return "behind";
+  }
+
+  #submit(replica: Replica, request: Request, args: readonly Uint8Array[], arrivedMs: number): boolean {
+    if (!replica.requests.accepts || mayNotKnowLevel(replica, request)) return false;
+    let refusal = refusalOf(replica, request, this.#dependencies);
+    if (refusal === undefined && isTooNew(replica, request, args)) {
+      const obstacle = this.#dependencies.upgrade.obstacleTo(levelOf(request.spec, request.slot, args));
+      if (obstacle === undefined) return false;
+      refusal = tooNew(obstacle);
+    }
+    if (refusal !== undefined) refuseAsLeader(replica, request, refusal);
+    else if (request.spec.flags.includes("write")) replica.requests.submitWrite(request, args);
+    else replica.requests.submitRead(request, args, arrivedMs);
+    return true;
+  }
+
+  /** Sends the request to the leader's node. Returns false if that node is unknown or unreachable. */
+  #leave(group: GroupId, request: Request, args: readonly Uint8Array[], arrivedMs: number): boolean {
+    const { hints, map, self } = this.#dependencies;
+    const node = hints.reachableLeader(group);
+    if (node === undefined || node === self) return false;
+    if (request.redirect) {
+      request.complete(movedReply(request.slot, map.current.nodes.get(node)?.addresses));
+      return true;
+    }
+    if (this.#out.full) return false;
+    // How a client's session is encoded depends on the leader's version.
+    if (request.origin !== undefined && this.#dependencies.upgrade.levelOf(node) === undefined) return false;
+    // Two kinds of writes need no session of this node, because repeating them is harmless: those of the meta group,
+    // and those with a client's own session.
+    const once = group === META_GROUP || request.origin !== undefined;
+    if (!once && request.spec.flags.includes("write")) this.#out.write(group, request, args, arrivedMs);
+    else this.#out.read(group, node, request, args, arrivedMs);
+    return true;
+  }
+}
+
+const lostReply = ({ stopped, damage }: Replica): ErrorReply =>
+  errorReply("CLUSTERDOWN", `The shard's only replica does not serve. ${(stopped ?? damage)?.message ?? ""}`);
+
+/**
+ * Some replica of the shard might be unable to decode the write. Reads are never too new, because they are not logged.
+ */
+const isTooNew = ({ machine }: Replica, { spec, slot }: Request, args: readonly Uint8Array[]): boolean =>
+  machine.level < LEVEL_NEWEST && spec.flags.includes("write") && levelOf(spec, slot, args) > machine.level;
+
+/** How a client's session is logged depends on the level, and a new leader may not have applied the entry that raised it. */
+const mayNotKnowLevel = ({ machine, term }: Replica, { origin }: Request): boolean =>
+  machine.level < LEVEL_3 && origin?.isFromClient === true && machine.applied.term !== term;
+
+const tooNew = (why: string): ErrorReply => err(new SherdError("SHERD_LEVEL_NOT_YET", `${why}.`).message);
+
+/** Why this node, as the shard's leader, rejects the command. Returns undefined if it does not. */
+function refusalOf(replica: Replica, request: Request, { hints, name }: RoutingDependencies): ErrorReply | undefined {
+  if (request instanceof ForwardedRequest && request.refusal !== undefined) return request.refusal;
+  if (!hints.eligibility.diskFull || !request.spec.flags.includes("denyoom")) return undefined;
+  return errorReply(
+    "MISCONF",
+    `The disk of node ${name} is nearly full, so writes that add data are refused. Free some space; deletes still work.`,
+  );
+}
+
+function refuse(request: Request, reply: Reply): void {
+  if (request.giveBack !== undefined) request.giveBack();
+  else request.complete(reply);
+}
+
+/** A request without a session has no sequence number to consume, so its error is sent at once. */
+function refuseAsLeader(replica: Replica, request: Request, error: ErrorReply): void {
+  if (request.origin === undefined) return request.complete(error);
+  const refusal = new Refusal(request, request.origin, error);
+  replica.requests.submitWrite(refusal, refusal.args);
+}

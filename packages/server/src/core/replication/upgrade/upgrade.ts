@@ -1,0 +1,206 @@
+import { ByteWriter, type GroupId, LEVEL_1, type Level, META_GROUP, mark, type NodeId } from "../../base/index.ts";
+import type { Env, PeerLinks } from "../../env/index.ts";
+import { encodeLevel, InternalRequest, RAISE_LEVEL } from "../../execution/state-machine/index.ts";
+import type { CurrentMap, DirectoryLevels, NodeInfo, NodeLevels } from "../cluster/index.ts";
+import type { Replica } from "../replica/index.ts";
+
+/** The parts of the node that `Upgrade` depends on. */
+export interface UpgradeDependencies {
+  readonly self: NodeId;
+  readonly links: Pick<PeerLinks, "isUp">;
+  readonly map: CurrentMap;
+  readonly replicas: ReadonlyMap<GroupId, Replica>;
+  readonly env: Pick<Env, "random32" | "monotonicMs">;
+}
+
+/** A node that has been unreachable for this long counts as down. Before that, it may only be starting. */
+const AWAY_MS = 3_000;
+
+/**
+ * Raises the format levels of the groups once every node in the cluster supports the new level.
+ *
+ * 1. Every node marks its data directory, so that older versions refuse to open it. A new directory is marked when it
+ *    is created. An existing one is marked when the operator finishes the upgrade: the node that receives the command
+ *    marks its directory, and so does every node that learns of that mark. The decision therefore survives any node
+ *    failure or restart.
+ *
+ * 2. A leader that knows that all directories are marked raises its group's level with a log entry. A level in effect
+ *    in one group proves that all directories were marked, so the other groups follow without another check.
+ *
+ * Nodes that were declared dead are ignored while they are down. If one returns with an older version, all peers refuse
+ * it (`transport/levels.ts`). If it returns with this version, it marks its directory before it receives any message.
+ */
+export class Upgrade {
+  readonly #at: UpgradeDependencies;
+  readonly #directory: DirectoryLevels;
+  /** The levels that each node last reported. The value is undefined for a running node that predates format levels. */
+  readonly #said: Map<NodeId, NodeLevels | undefined> = new Map();
+  /** Replicas that have proposed a higher level and do not know the outcome yet. */
+  readonly #proposed: Set<Replica> = new Set();
+  readonly #startedMs: number;
+  /** When the link to each previously connected node last went down. */
+  readonly #missedMs: Map<NodeId, number> = new Map();
+
+  constructor(at: UpgradeDependencies, directory: DirectoryLevels) {
+    this.#at = at;
+    this.#directory = directory;
+    this.#startedMs = at.env.monotonicMs();
+  }
+
+  /** The levels that this node reports to its peers. */
+  get levels(): NodeLevels {
+    const { newest, marks } = this.#directory;
+    return { newest, ...marks, inForce: this.#inForce() };
+  }
+
+  #inForce(): Level {
+    let level = LEVEL_1;
+    for (const { machine } of this.#at.replicas.values()) level = Math.max(level, machine.level);
+    return level;
+  }
+
+  /** Returns a level that the node is known to support, or undefined until the node has reported its version. */
+  levelOf(node: NodeId): Level | undefined {
+    if (this.#said.has(node)) return this.#said.get(node)?.newest ?? LEVEL_1;
+    const { newest, marks } = this.#directory;
+    // Nodes below `least` are refused when they connect.
+    return marks.least >= newest ? newest : undefined;
+  }
+
+  heard(from: NodeId, levels: NodeLevels | undefined): void {
+    this.#said.set(from, levels);
+    if (levels !== undefined) this.#directory.raise(levels.least, levels.without);
+  }
+
+  /**
+   * Forgets the node's report, because it may return with another version, unless its directory is marked with the
+   * newest level.
+   */
+  linkDown(node: NodeId): void {
+    this.#missedMs.set(node, this.#at.env.monotonicMs());
+    const said = this.#said.get(node);
+    if (said === undefined || said.marked < this.#directory.newest) this.#said.delete(node);
+  }
+
+  /**
+   * Finishes the upgrade, after which no node can be downgraded. `without` names nodes that will never return. Returns
+   * the reason if the upgrade cannot be finished, or undefined if it now completes on its own.
+   */
+  finish(without: readonly string[], leaders: { leaderOf(group: GroupId): unknown }): string | undefined {
+    const { self } = this.#at;
+    const { nodes, shards } = this.#at.map.current;
+    const dead = [...nodes.values()].filter(({ name }) => without.includes(name));
+    const stranger = without.find((name) => !dead.some((node) => node.name === name));
+    if (stranger !== undefined) return `no node of the cluster is called ${stranger}`;
+    // Once the level is in effect in one group, the upgrade completes on its own, even if nodes are down.
+    if (this.#inForce() >= this.#directory.newest) return undefined;
+    const alive = dead.find(({ id }) => id === self || this.#at.links.isUp(id));
+    if (alive !== undefined) return `${alive.name} runs, so it is not dead: leave out --without ${alive.name}`;
+    for (const node of nodes.values()) {
+      const problem = node.id === self || dead.includes(node) ? undefined : this.#problemOf(node);
+      if (problem !== undefined) return problem;
+    }
+    for (const group of [META_GROUP, ...shards.map((shard) => shard.group)]) {
+      if (leaders.leaderOf(group) === undefined) return `group ${group} has no leader: \`sherd status\` says more`;
+    }
+    this.#directory.raise(
+      this.#directory.newest,
+      dead.map(({ id }) => id),
+    );
+    return undefined;
+  }
+
+  /** Returns the reason why the given node prevents finishing the upgrade, if it does. */
+  #problemOf({ id, name }: NodeInfo): string | undefined {
+    if (!this.#at.links.isUp(id)) {
+      if (this.#isDeclaredDead(id, this.#directory.newest)) return undefined;
+      return `${name} cannot be reached: start it, or, if it will never come back, add --without ${name}`;
+    }
+    if (!this.#said.has(id)) return `${name} has only just connected: try again`;
+    const newest = this.#said.get(id)?.newest ?? LEVEL_1;
+    if (newest >= this.#directory.newest) return undefined;
+    return `${name} runs an older version of sherd: start this one there`;
+  }
+
+  /**
+   * Returns why `level` cannot take effect without the operator, and what the operator must do. Returns undefined if
+   * the level is about to be raised, as in a new cluster.
+   */
+  obstacleTo(level: Level): string | undefined {
+    const others = [...this.#at.map.current.nodes.values()].filter(({ id }) => id !== this.#at.self);
+    const old = others.find(({ id }) => this.#said.has(id) && (this.#said.get(id)?.newest ?? LEVEL_1) < level);
+    if (old !== undefined) {
+      return `${old.name} runs an older version of sherd: start this one there, then run \`sherd cluster upgrade --finish\``;
+    }
+    const away = others.find(({ id }) => this.#isAway(id) && !this.#isDeclaredDead(id, level));
+    if (away !== undefined) {
+      const { name } = away;
+      return `${name} has not been seen for a while and may run an older version of sherd: start it, or, if it will never come back, run \`sherd cluster upgrade --finish --without ${name}\``;
+    }
+    const isMarked = (id: NodeId): boolean => !this.#said.has(id) || (this.#said.get(id)?.marked ?? LEVEL_1) >= level;
+    if (this.#directory.marks.marked >= level && others.every(({ id }) => isMarked(id))) return undefined;
+    return "the cluster's upgrade is not finished: run `sherd cluster upgrade --finish`";
+  }
+
+  /** True if the node is down and the version that it will return with is unknown. */
+  #isAway(node: NodeId): boolean {
+    if (this.#at.links.isUp(node) || this.#said.has(node)) return false;
+    return this.#at.env.monotonicMs() - (this.#missedMs.get(node) ?? this.#startedMs) >= AWAY_MS;
+  }
+
+  /** `--without` holds for one upgrade only: a node that an earlier upgrade left out may have come back since. */
+  #isDeclaredDead(node: NodeId, level: Level): boolean {
+    const { least, without } = this.#directory.marks;
+    return least >= level && without.includes(node);
+  }
+
+  /** Raises the level of the groups that this node leads, once all nodes are ready. */
+  tick(): void {
+    const directory = this.#directory;
+    const inForce = this.#inForce();
+    // A directory that was created at this level learns from its groups that the level is in effect.
+    if (inForce > directory.marks.least) directory.raise(inForce, []);
+    let agreed: Level | undefined;
+    for (const replica of this.#at.replicas.values()) {
+      if (!replica.leads || replica.machine.level >= directory.newest) continue;
+      agreed ??= Math.max(this.#agreed(), inForce);
+      if (replica.machine.level < agreed) this.#raise(replica, agreed);
+    }
+  }
+
+  /** Returns the highest level that all directories are marked with, or that has taken effect in some group. */
+  #agreed(): Level {
+    const { self } = this.#at;
+    const { newest, marks } = this.#directory;
+    let marked = newest;
+    let inForce = LEVEL_1;
+    for (const node of this.#at.map.current.nodes.keys()) {
+      const said = node === self ? { ...marks, inForce: LEVEL_1 } : this.#said.get(node);
+      inForce = Math.max(inForce, said?.inForce ?? LEVEL_1);
+      const isLeftOut = marks.without.includes(node) && !this.#at.links.isUp(node);
+      marked = Math.min(marked, Math.max(said?.marked ?? LEVEL_1, isLeftOut ? marks.least : LEVEL_1));
+    }
+    return Math.min(newest, Math.max(marked, inForce));
+  }
+
+  /**
+   * Generates the seeds with which the shard hashes the fields of hashes and the members of sets from this level on.
+   */
+  #hashSeeds(): Uint8Array {
+    const out = new ByteWriter(8);
+    out.u32(this.#at.env.random32());
+    out.u32(this.#at.env.random32());
+    return out.copy();
+  }
+
+  #raise(replica: Replica, level: Level): void {
+    if (this.#proposed.has(replica) || !replica.requests.accepts) return;
+    mark("upgrade: a level is raised");
+    this.#proposed.add(replica);
+    // The outcome does not matter: if the level has not been raised, the next tick proposes it again.
+    const request = new InternalRequest(RAISE_LEVEL, [encodeLevel(level), this.#hashSeeds()], () =>
+      this.#proposed.delete(replica),
+    );
+    replica.requests.submitWrite(request, request.args);
+  }
+}

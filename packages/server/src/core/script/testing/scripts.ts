@@ -1,9 +1,0 @@
-import { COMMAND_WORK_BYTES_MAX, groupId } from "../../base/index.ts";
-import { ScriptTexts, ShardScripts } from "../index.ts";
-import { testEngine } from "./engine.ts";
-
-/** Returns the fields that a test's command context needs to run scripts. */
-export const testScripts = (): { readonly workLeft: number; readonly scripts: ShardScripts } => ({
-  workLeft: COMMAND_WORK_BYTES_MAX,
-  scripts: new ShardScripts({ engine: testEngine, shardOf: () => groupId(1) }, new ScriptTexts()),
-});

@@ -1,0 +1,47 @@
+import { Glob, latin1, utf8 } from "../../base/index.ts";
+import { bulkText, err, type NodeHandlers, OK, type Reply, SYNTAX_ERROR } from "../../execution/commands/index.ts";
+import type { AdminSources, Caller } from "./sources.ts";
+
+/** Patterns and names are truncated to this length. No useful pattern for a setting's name is longer. */
+const PATTERN_LENGTH_MAX = 128;
+
+export const namePattern = (pattern: Uint8Array): Glob =>
+  new Glob(latin1(pattern.subarray(0, PATTERN_LENGTH_MAX)).toLowerCase());
+
+function get(args: readonly Uint8Array[], { redirect }: Caller, { settings, node }: AdminSources): Reply {
+  const patterns = args.map(namePattern);
+  const found = settings.matching(patterns).map(([name, value]) => [bulkText(name), bulkText(value)] as const);
+  const addresses = node.map.nodes.get(node.id)?.addresses;
+  // Report the port that this client is connected to.
+  const port = redirect ? addresses?.clusterPort : addresses?.respPort;
+  if (port !== undefined && patterns.some((pattern) => pattern.matches("port"))) {
+    found.push([bulkText("port"), bulkText(String(port))]);
+  }
+  return { type: "map", entries: found };
+}
+
+function set(args: readonly Uint8Array[], { settings, slow }: AdminSources): Reply {
+  if (args.length % 2 === 1) return SYNTAX_ERROR;
+  const pairs: [string, string][] = [];
+  for (let at = 0; at < args.length; at += 2) {
+    pairs.push([utf8(args[at] as Uint8Array).slice(0, PATTERN_LENGTH_MAX), utf8(args[at + 1] as Uint8Array)]);
+  }
+  const problem = settings.set(pairs);
+  if (problem !== undefined) return err(problem);
+  slow.log.trim(settings.slowlogLength);
+  return OK;
+}
+
+export const configHandlers = (sources: AdminSources): NodeHandlers<Caller> => ({
+  "config|get": (args, client) => get(args, client, sources),
+  "config|resetstat"() {
+    sources.sinceReset.reset(sources.clients.counts);
+    return OK;
+  },
+  "config|rewrite": () =>
+    err(
+      "The server is running without a config file that it could rewrite. Give permanent settings when the node " +
+        "starts, as flags, as environment variables or in its configuration file",
+    ),
+  "config|set": (args) => set(args, sources),
+});

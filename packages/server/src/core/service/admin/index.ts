@@ -1,0 +1,40 @@
+/**
+ * admin: the commands that report on or configure a node and its cluster: INFO, CONFIG, ACL, CLUSTER, COMMAND, SLOWLOG,
+ * LATENCY, MEMORY and similar ones. There is one file for each command family. Replies are computed on request, from
+ * `Sources`.
+ *
+ * Invariants
+ * - A statistic that is not measured is omitted, or has the constant value that is true of sherd. It is never invented.
+ * - No reply contains a password.
+ *
+ * It does not: handle connections. CLIENT, HELLO and the other commands that change or list them are in `client/`.
+ */
+import type { NodeHandlers } from "../../execution/commands/index.ts";
+import { aclHandlers } from "./acl.ts";
+import { clusterHandlers } from "./cluster.ts";
+import { commandHandlers } from "./command.ts";
+import { configHandlers } from "./config.ts";
+import { infoHandlers } from "./info.ts";
+import { latencyHandlers } from "./latency.ts";
+import { memoryHandlers } from "./memory.ts";
+import { operationsHandlers } from "./operations.ts";
+import { scriptingHandlers } from "./scripting.ts";
+import { slowlogHandlers } from "./slowlog.ts";
+import type { AdminSources, Caller } from "./sources.ts";
+
+export { REDIS_COMPATIBLE_VERSION } from "./info.ts";
+export { CONNECTIONS_MAX, Settings } from "./settings/index.ts";
+export type { AdminSources, ClientBuffers, ClientStatisticsSource, DebugCommand, ServerFacts } from "./sources.ts";
+
+export const adminHandlers = (sources: AdminSources): NodeHandlers<Caller> => ({
+  ...aclHandlers(sources),
+  ...clusterHandlers(sources),
+  ...commandHandlers,
+  ...configHandlers(sources),
+  ...infoHandlers(sources),
+  ...latencyHandlers(sources),
+  ...memoryHandlers(sources),
+  ...operationsHandlers(sources),
+  ...scriptingHandlers,
+  ...slowlogHandlers(sources),
+});

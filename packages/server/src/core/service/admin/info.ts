@@ -1,0 +1,293 @@
+import { latin1, SLOT_COUNT, TICK_MS } from "../../base/index.ts";
+import { type NodeHandlers, verbatim } from "../../execution/commands/index.ts";
+import { type StatusModel, statusNumbers } from "../../node/index.ts";
+import { constantFields } from "./info-constants.ts";
+import type { AdminSources, Caller } from "./sources.ts";
+
+/** The version of Redis whose commands and replies sherd follows. Client libraries enable features based on it. */
+export const REDIS_COMPATIBLE_VERSION = "7.2.0";
+
+type Field = readonly [name: string, value: string | number];
+
+/** The inputs of one INFO reply. */
+interface InfoSources extends AdminSources {
+  readonly status: StatusModel;
+  /**
+   * A cluster client sends INFO to every node and adds up the keys, so it is shown those of the shards that this node
+   * leads. Other clients are shown the keys of the whole cluster, as with DBSIZE.
+   */
+  readonly keyScope: "led" | "cluster";
+}
+
+interface Section {
+  readonly name: string;
+  /** True if the section is shown only when it is requested by name or with `all`. */
+  readonly extra?: true;
+  readonly fields: (sources: InfoSources) => Field[];
+}
+
+const KIB = 1024;
+
+/** Formats a size as Redis does in the `_human` fields, which `redis-cli --stat` displays. */
+function humanBytes(bytes: number): string {
+  const units = ["B", "K", "M", "G", "T"];
+  let at = 0;
+  let value = bytes;
+  for (; value >= KIB && at < units.length - 1; at += 1) value /= KIB;
+  return at === 0 ? `${bytes}B` : `${value.toFixed(2)}${units[at]}`;
+}
+
+const seconds = (ms: number): number => Math.floor(ms / 1000);
+
+function serverFields({ facts, node }: AdminSources): Field[] {
+  const addresses = node.map.nodes.get(node.id)?.addresses;
+  return [
+    ["redis_version", REDIS_COMPATIBLE_VERSION],
+    ["redis_mode", "cluster"],
+    ["server_name", "sherd"],
+    ["sherd_version", facts.version],
+    ["os", facts.system],
+    ["node_version", facts.nodeVersion],
+    ["arch_bits", 64],
+    ["process_id", facts.processId],
+    ["run_id", node.id],
+    ["tcp_port", addresses?.clusterPort ?? 0],
+    ["server_time_usec", Math.round(facts.wallMs() * 1000)],
+    ["uptime_in_seconds", seconds(facts.uptimeMs())],
+    ["uptime_in_days", Math.floor(facts.uptimeMs() / 86_400_000)],
+    // The frequency of ticks, which corresponds to that of Redis' periodic tasks.
+    ["hz", 1000 / TICK_MS],
+    ["configured_hz", 1000 / TICK_MS],
+    ["config_file", ""],
+  ];
+}
+
+function clientFields({ clients, status, settings }: InfoSources): Field[] {
+  const { largestInputBytes, largestOutputBytes } = clients.buffers();
+  return [
+    ["connected_clients", clients.connected],
+    ["cluster_connections", status.peers.filter(({ up }) => up).length],
+    ["maxclients", settings.clientsMax],
+    ["client_recent_max_input_buffer", largestInputBytes],
+    ["client_recent_max_output_buffer", largestOutputBytes],
+    ["blocked_clients", clients.blocked],
+    ["tracking_clients", 0],
+    ["monitors", clients.monitors],
+    ["incomplete_input_bytes", clients.unfinishedInputBytes],
+    ["input_backlog_bytes", clients.backlogBytes],
+  ];
+}
+
+function memoryFields({ facts, clients, status }: InfoSources): Field[] {
+  const { residentBytes, heapBytes } = facts.memory();
+  const { memoryBytes } = facts;
+  // The peak is sampled only once per second, so the current value may exceed it.
+  const peakBytes = Math.max(clients.memoryPeakBytes, heapBytes);
+  // The dataset in memory is the memtable and the row cache. The complete dataset is on disk.
+  const datasetBytes = status.store.memtableBytes + status.store.cacheBytes;
+  return [
+    ["used_memory", heapBytes],
+    ["used_memory_human", humanBytes(heapBytes)],
+    ["used_memory_rss", residentBytes],
+    ["used_memory_rss_human", humanBytes(residentBytes)],
+    ["used_memory_peak", peakBytes],
+    ["used_memory_peak_human", humanBytes(peakBytes)],
+    ["used_memory_peak_perc", `${((100 * heapBytes) / Math.max(1, peakBytes)).toFixed(2)}%`],
+    ["total_system_memory", memoryBytes],
+    ["total_system_memory_human", humanBytes(memoryBytes)],
+    ["used_memory_overhead", Math.max(0, heapBytes - datasetBytes)],
+    ["used_memory_dataset", datasetBytes],
+    ["used_memory_dataset_perc", `${((100 * datasetBytes) / Math.max(1, heapBytes)).toFixed(2)}%`],
+    ["maxmemory", 0],
+    ["maxmemory_human", "0B"],
+    ["maxmemory_policy", "noeviction"],
+    ["mem_fragmentation_ratio", (residentBytes / Math.max(1, heapBytes)).toFixed(2)],
+    ["mem_fragmentation_bytes", residentBytes - heapBytes],
+    ["mem_allocator", "v8"],
+    ["mem_clients_normal", clients.buffers().totalBytes],
+  ];
+}
+
+function statsFields({ clients, sinceReset, access, pubsub }: AdminSources): Field[] {
+  const counts = sinceReset.countsOf(clients.counts);
+  const { statistics } = sinceReset;
+  return [
+    ["total_connections_received", counts.accepted],
+    ["total_commands_processed", counts.commands],
+    ["instantaneous_ops_per_sec", clients.commandsPerSecond],
+    ["total_net_input_bytes", counts.inputBytes],
+    ["total_net_output_bytes", counts.outputBytes],
+    ["instantaneous_input_kbps", (clients.inputBytesPerSecond / KIB).toFixed(2)],
+    ["instantaneous_output_kbps", (clients.outputBytesPerSecond / KIB).toFixed(2)],
+    ["rejected_connections", counts.rejected],
+    ["acl_access_denied_auth", access.log.counts.auth],
+    ["acl_access_denied_cmd", access.log.counts.command],
+    ["acl_access_denied_key", access.log.counts.key],
+    ["acl_access_denied_channel", access.log.counts.channel],
+    ["closed_idle_connections", counts.closedIdle],
+    ["closed_slow_connections", counts.closedSlow],
+    ["client_query_buffer_limit_disconnections", counts.closedStalled],
+    ["expired_keys", counts.expiredKeys],
+    ["evicted_keys", 0],
+    ["evicted_clients", counts.closedUnread],
+    ["unread_reply_bytes", clients.unreadReplyBytes],
+    ["keyspace_hits", counts.keyspaceHits],
+    ["keyspace_misses", counts.keyspaceMisses],
+    // sherd never forks.
+    ["latest_fork_usec", 0],
+    ["total_forks", 0],
+    ["total_error_replies", [...statistics.errors.values()].reduce((sum, count) => sum + count, 0)],
+    ["unknown_commands", statistics.unknown],
+    ["pubsub_channels", pubsub.channelCount],
+    ["pubsub_patterns", pubsub.patternCount],
+    ["pubsubshard_channels", pubsub.shardChannelCount],
+    ["pubsub_unread_bytes", pubsub.unread.bytes],
+    ["pubsub_subscribers_closed", pubsub.unread.closed],
+  ];
+}
+
+function replicationFields({ node, status }: InfoSources): Field[] {
+  const led = node.map.shards.filter((shard) => node.leaderOf(shard.group)?.node === node.id);
+  return [
+    // A node leads some shards and follows others. Clients read this field to learn whether they may write.
+    ["role", "master"],
+    ["connected_slaves", 0],
+    ["master_failover_state", "no-failover"],
+    ["master_replid", node.id],
+    ["master_repl_offset", status.replicationOffsets().applied],
+    ["shards_led", led.length],
+  ];
+}
+
+function sherdFields({ node, clients, status }: InfoSources): Field[] {
+  const { name, ready, map, replicas, peers, problems } = status;
+  return [
+    ["node_name", name],
+    ["ready", ready ? 1 : 0],
+    ["problems", problems.length],
+    // Problems are numbered as Redis numbers replicas. A field must be one line, so line breaks are replaced.
+    ...problems.map(({ kind, text }, at): Field => [`problem${at}`, `${kind}: ${text.replace(/\s+/g, " ")}`]),
+    ["map_version", map.version],
+    ["replicas", replicas.length],
+    ["replicas_stopped", replicas.filter((replica) => replica.stopped !== undefined).length],
+    ["replicas_damaged", replicas.filter((replica) => replica.damaged !== undefined).length],
+    ["peers_up", peers.filter((peer) => peer.up).length],
+    ["peers_down", peers.filter((peer) => !peer.up).length],
+    ["active_expiry", node.activeExpiry ? 1 : 0],
+    ...Object.entries(statusNumbers(status)),
+    ...Object.entries(clients.limits),
+  ];
+}
+
+function commandFields({ sinceReset }: AdminSources): Field[] {
+  const fields: Field[] = [];
+  sinceReset.statistics.forEach(({ name, calls, failed, rejected, durations }) => {
+    const perCall = calls === 0 ? 0 : durations.sumUs / calls;
+    const numbers = `calls=${calls},usec=${durations.sumUs},usec_per_call=${perCall.toFixed(2)}`;
+    fields.push([`cmdstat_${name}`, `${numbers},rejected_calls=${rejected},failed_calls=${failed}`]);
+  });
+  return fields;
+}
+
+function latencyFields({ sinceReset, settings }: AdminSources): Field[] {
+  const fields: Field[] = [];
+  sinceReset.statistics.forEach(({ name, calls, durations }) => {
+    if (calls === 0) return;
+    const parts = settings.percentiles.map((part) => `p${part}=${durations.quantileUs(part / 100).toFixed(3)}`);
+    fields.push([`latency_percentiles_usec_${name}`, parts.join(",")]);
+  });
+  return fields;
+}
+
+/** The sections of Redis, and one for sherd. A statistic that sherd does not measure is omitted. */
+const sections: readonly Section[] = [
+  { name: "Server", fields: serverFields },
+  { name: "Clients", fields: clientFields },
+  { name: "Memory", fields: memoryFields },
+  {
+    name: "Persistence",
+    fields: ({ facts }) => [
+      // ioredis waits until this field is 0. A node opens its ports only after it has recovered its data.
+      ["loading", 0],
+      ["async_loading", 0],
+      ["rdb_changes_since_last_save", 0],
+      ["rdb_bgsave_in_progress", 0],
+      // Every acknowledged write is already on disk.
+      ["rdb_last_save_time", seconds(facts.wallMs())],
+      ["rdb_last_bgsave_status", "ok"],
+      // Redis reports -1 if there has been no background save.
+      ["rdb_last_bgsave_time_sec", -1],
+      ["rdb_current_bgsave_time_sec", -1],
+      ["aof_enabled", 1],
+      ["aof_rewrite_in_progress", 0],
+      ["aof_rewrite_scheduled", 0],
+      ["aof_last_bgrewrite_status", "ok"],
+      ["aof_last_write_status", "ok"],
+    ],
+  },
+  { name: "Stats", fields: statsFields },
+  { name: "Replication", fields: replicationFields },
+  {
+    name: "CPU",
+    fields: ({ facts }) => {
+      const { userSeconds, systemSeconds } = facts.cpu();
+      return [
+        ["used_cpu_sys", systemSeconds.toFixed(6)],
+        ["used_cpu_user", userSeconds.toFixed(6)],
+        ["used_cpu_sys_children", "0.000000"],
+        ["used_cpu_user_children", "0.000000"],
+      ];
+    },
+  },
+  { name: "Modules", fields: () => [] },
+  { name: "Commandstats", extra: true, fields: commandFields },
+  {
+    name: "Errorstats",
+    fields: ({ sinceReset }) =>
+      [...sinceReset.statistics.errors].map(([kind, count]) => [`errorstat_${kind}`, `count=${count}`]),
+  },
+  { name: "Latencystats", extra: true, fields: latencyFields },
+  { name: "Sherd", fields: sherdFields },
+  {
+    name: "Cluster",
+    fields: ({ node }) => [
+      ["cluster_enabled", 1],
+      ["cluster_shards", node.map.shards.length],
+      ["cluster_slots", SLOT_COUNT],
+    ],
+  },
+  {
+    name: "Keyspace",
+    fields({ status, facts, keyScope }) {
+      const nowMs = facts.wallMs();
+      const ttlMs = Math.max(0, Math.round((status.averageExpiryMs() ?? nowMs) - nowMs));
+      return status.keysByDatabase(keyScope).flatMap(({ keys, expiring }, database): Field[] => {
+        const average = expiring === 0 ? 0 : ttlMs;
+        return keys === 0 ? [] : [[`db${database}`, `keys=${keys},expires=${expiring},avg_ttl=${average}`]];
+      });
+    },
+  },
+];
+
+/** Renders the requested sections, or the default ones. An unknown section name is ignored, as in Redis. */
+function infoText(sources: InfoSources, requested: readonly string[]): string {
+  const all = requested.includes("all") || requested.includes("everything");
+  const includesDefault = all || requested.length === 0 || requested.includes("default") || requested.includes("");
+  const texts: string[] = [];
+  for (const section of sections) {
+    const named = requested.includes(section.name.toLowerCase());
+    if (!named && !(section.extra === true ? all : includesDefault)) continue;
+    const fields = [...section.fields(sources), ...Object.entries(constantFields[section.name] ?? {})];
+    const lines = fields.map(([name, value]) => `${name}:${value}\r\n`);
+    texts.push(`# ${section.name}\r\n${lines.join("")}`);
+  }
+  return texts.join("\r\n");
+}
+
+export const infoHandlers = (sources: AdminSources): NodeHandlers<Caller> => ({
+  info(args, { redirect }) {
+    const requested = args.map((arg) => latin1(arg).toLowerCase());
+    const status = sources.node.inspect();
+    return verbatim(infoText({ ...sources, status, keyScope: redirect ? "led" : "cluster" }, requested));
+  },
+});

@@ -1,0 +1,48 @@
+import { latin1, utf8, utf8Bytes } from "../../base/index.ts";
+import { AsyncReply, bulkText, type NodeHandlers, OK, type Reply } from "../../execution/commands/index.ts";
+import type { ChangeMembers, NodeApi } from "../../node/index.ts";
+import { addToken, drainNode, replaceAfter, replaceNode, undrainNode } from "../../replication/cluster/index.ts";
+import type { AdminSources } from "./sources.ts";
+
+/** No node has a longer name, so an argument can be truncated to this length before it is looked up or quoted. */
+export const NODE_NAME_BYTES_MAX = 255;
+/** The lifetime of a join token. It leaves time to copy the token to another host and start the node there. */
+const TOKEN_MS = 24 * 60 * 60 * 1_000;
+const TOKEN_BYTES = 20;
+
+const textOf = (name: Uint8Array | undefined): string =>
+  utf8((name ?? new Uint8Array(0)).subarray(0, NODE_NAME_BYTES_MAX));
+
+function change(node: NodeApi, make: ChangeMembers, done: Reply = OK): AsyncReply {
+  const later = new AsyncReply();
+  node.changeMembers(make, (reply) => later.complete(reply === OK ? done : reply));
+  return later;
+}
+
+function joinToken({ node, access, facts }: AdminSources): AsyncReply {
+  const token = Array.from(access.secrets.randomBytes(TOKEN_BYTES), (byte) => byte.toString(16).padStart(2, "0")).join(
+    "",
+  );
+  const nowMs = facts.wallMs();
+  const kept = { hash: access.secrets.sha256Hex(utf8Bytes(token)), untilMs: nowMs + TOKEN_MS };
+  return change(node, (draft) => addToken(draft, kept, nowMs), bulkText(latin1(utf8Bytes(token))));
+}
+
+/** The commands that change the membership, which `sherd cluster` sends. Replicas then move in the background. */
+export function memberHandlers(sources: AdminSources): NodeHandlers<unknown> {
+  const { node } = sources;
+  return {
+    "cluster|drain-node": ([name]) => change(node, (draft) => drainNode(draft, textOf(name), "drained")),
+    "cluster|fill-node": ([name]) => change(node, (draft) => undrainNode(draft, textOf(name))),
+    "cluster|join-token": () => joinToken(sources),
+    "cluster|remove-node": ([name]) => change(node, (draft) => drainNode(draft, textOf(name), "removed")),
+    "cluster|replace-after": ([seconds]) => {
+      const text = textOf(seconds);
+      if (text === "off") return change(node, (draft) => replaceAfter(draft, undefined));
+      const ms = /^\d{1,9}$/.test(text) ? Number(text) * 1_000 : Number.NaN;
+      return change(node, (draft) => replaceAfter(draft, ms));
+    },
+    "cluster|replace-node": ([name]) =>
+      change(node, (draft) => replaceNode(draft, textOf(name), (id) => id === node.id || node.isUp(id))),
+  };
+}

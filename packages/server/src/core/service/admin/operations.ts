@@ -1,0 +1,79 @@
+import { latin1 } from "../../base/index.ts";
+import {
+  array,
+  bulkText,
+  err,
+  integer,
+  type NodeHandlers,
+  OK,
+  type Reply,
+  SYNTAX_ERROR,
+  verbatim,
+  word,
+  wrongArity,
+} from "../../execution/commands/index.ts";
+import type { AdminSources, Caller } from "./sources.ts";
+
+/** The longest time for which DEBUG SLEEP may block the node. */
+const DEBUG_SLEEP_MS_MAX = 60_000;
+
+const DEBUG_REFUSED = err(
+  'DEBUG command not allowed. If the enable-debug-command option is set to "local", you can run it from a local ' +
+    "connection, otherwise you need to set this option when the node is started.",
+);
+
+const isLocal = (address: string): boolean =>
+  address.startsWith("127.") || address.startsWith("[::1]") || address.startsWith("[::ffff:127.");
+
+function debug(args: readonly Uint8Array[], client: Caller, { facts, node }: AdminSources): Reply {
+  const { debugCommand } = facts;
+  const allowed = debugCommand === "yes" || (debugCommand === "local" && isLocal(client.socket.remoteAddress));
+  if (!allowed) return DEBUG_REFUSED;
+  const [name, value, ...rest] = args as [Uint8Array, Uint8Array | undefined];
+  const which = word(name);
+  if (which !== "sleep" && which !== "set-active-expire") {
+    return err("DEBUG supports only SLEEP <seconds> and SET-ACTIVE-EXPIRE <0|1>.");
+  }
+  if (value === undefined || rest.length > 0) return wrongArity(`debug|${which}`);
+  const text = latin1(value);
+  if (which === "set-active-expire") {
+    if (text !== "0" && text !== "1") return SYNTAX_ERROR;
+    node.activeExpiry = text === "1";
+    return OK;
+  }
+  if (!/^\d{1,5}(\.\d{1,6})?$/.test(text)) return err("value is not a valid float");
+  const ms = Number(text) * 1000;
+  if (ms > DEBUG_SLEEP_MS_MAX) return err(`DEBUG SLEEP takes at most ${DEBUG_SLEEP_MS_MAX / 1000} seconds`);
+  facts.stall(ms);
+  return OK;
+}
+
+/**
+ * Replies as a Redis master does, with its own replication offset and those of its replicas. An offset is the sum of
+ * the log indexes of the shards that this node leads.
+ */
+function role({ node }: AdminSources): Reply {
+  const { applied, followers } = node.inspect().replicationOffsets();
+  const shown: Reply[] = [];
+  for (const [id, matched] of followers) {
+    const addresses = node.map.nodes.get(id)?.addresses;
+    if (addresses === undefined) continue;
+    shown.push(array([bulkText(addresses.host), bulkText(String(addresses.clusterPort)), bulkText(String(matched))]));
+  }
+  return array([bulkText("master"), integer(applied), array(shown)]);
+}
+
+/** Replies with the Unix time in seconds, and the microseconds within that second. */
+function time({ facts }: AdminSources): Reply {
+  const microseconds = Math.floor(facts.wallMs() * 1000);
+  return array([bulkText(String(Math.floor(microseconds / 1e6))), bulkText(String(microseconds % 1e6))]);
+}
+
+export const operationsHandlers = (sources: AdminSources): NodeHandlers<Caller> => ({
+  debug: (args, client) => debug(args, client, sources),
+  // Every acknowledged write is already on disk.
+  lastsave: () => integer(Math.floor(sources.facts.wallMs() / 1000)),
+  lolwut: () => verbatim(`sherd ${sources.facts.version}: a few shards, every write on most of them.\n`),
+  role: () => role(sources),
+  time: () => time(sources),
+});

@@ -1,0 +1,110 @@
+import { type Glob } from "../../../base/index.ts";
+import { SLOWLOG_LENGTH_MAX } from "../../statistics/index.ts";
+import { fixedSettings } from "./fixed-settings.ts";
+import { inertSettings } from "./inert-settings.ts";
+import { integerProblem, type Problem, type Setting } from "./setting.ts";
+
+/** The maximum of `timeout` and `tcp-keepalive`, as in Redis. */
+const CLIENT_TIMEOUT_SECONDS_MAX: number = 2 ** 31 - 1;
+/** Keepalive is on by default, so that the connections of a host that has disappeared are closed. */
+const TCP_KEEPALIVE_SECONDS_DEFAULT = 300;
+/** The maximum number of client connections of one node, over both RESP ports. */
+export const CONNECTIONS_MAX = 10_000;
+
+type NumberField =
+  | "timeoutSeconds"
+  | "tcpKeepaliveSeconds"
+  | "clientsMax"
+  | "slowlogSlowerThanUs"
+  | "slowlogLength"
+  | "latencyThresholdMs";
+
+/**
+ * The settings of CONFIG GET and CONFIG SET. There are three kinds: settings that take effect immediately, fixed
+ * settings, and Redis settings that are stored but have no effect. Values apply to this node only, until it stops.
+ */
+export class Settings {
+  /** Idle clients are disconnected after this time. 0 disables the timeout. */
+  timeoutSeconds = 0;
+  /** The idle time before TCP keepalive probes start. A change affects new connections only. 0 disables keepalive. */
+  tcpKeepaliveSeconds: number = TCP_KEEPALIVE_SECONDS_DEFAULT;
+  clientsMax: number = CONNECTIONS_MAX;
+  /** Commands that take at least this long are added to the slow log. -1 disables the slow log. */
+  slowlogSlowerThanUs = 10_000;
+  slowlogLength = 128;
+  /** Events that take at least this long are recorded by the latency monitor. 0 disables the monitor. */
+  latencyThresholdMs = 0;
+  /** The percentiles that INFO latencystats shows. */
+  percentiles: readonly number[] = [50, 99, 99.9];
+  readonly #byName: ReadonlyMap<string, Setting>;
+
+  /** Both arguments are start-up settings, which CONFIG GET reports. */
+  constructor(directory: string, debugCommand: string) {
+    const all = [...this.#live(), ...fixedSettings(directory, debugCommand), ...inertSettings()];
+    const named = all.flatMap((setting) => setting.names.map((name) => [name, setting] as const));
+    this.#byName = new Map(named.sort(([left], [right]) => (left < right ? -1 : 1)));
+  }
+
+  /** Returns the settings whose name matches one of the patterns, sorted by name. */
+  matching(patterns: readonly Glob[]): (readonly [name: string, value: string])[] {
+    const found: (readonly [string, string])[] = [];
+    for (const [name, setting] of this.#byName) {
+      if (!patterns.some((pattern) => pattern.matches(name))) continue;
+      const value = setting.get();
+      if (value !== undefined) found.push([name, value]);
+    }
+    return found;
+  }
+
+  /** Applies all values or none. Returns the error for the first invalid value, or undefined on success. */
+  set(pairs: readonly (readonly [name: string, value: string])[]): Problem | undefined {
+    const changes: (() => void)[] = [];
+    const seen = new Set<string>();
+    for (const [given, value] of pairs) {
+      const name = given.toLowerCase();
+      const setting = this.#byName.get(name);
+      if (setting === undefined) return `Unknown option or number of arguments for CONFIG SET - '${given}'`;
+      const change = seen.has(name) ? "duplicate parameter" : setting.accept(value);
+      if (typeof change === "string") {
+        return `CONFIG SET failed (possibly related to argument '${name}') - ${change}`;
+      }
+      seen.add(name);
+      changes.push(change);
+    }
+    for (const change of changes) change();
+    return undefined;
+  }
+
+  #live(): Setting[] {
+    const number = (name: string, [least, most]: readonly [number, number], field: NumberField): Setting => ({
+      names: [name],
+      get: () => String(this[field]),
+      accept: (text) => integerProblem(text, BigInt(least), BigInt(most)) ?? (() => void (this[field] = Number(text))),
+    });
+    const timeout: readonly [number, number] = [0, CLIENT_TIMEOUT_SECONDS_MAX];
+    return [
+      number("timeout", timeout, "timeoutSeconds"),
+      number("tcp-keepalive", timeout, "tcpKeepaliveSeconds"),
+      number("maxclients", [1, CONNECTIONS_MAX], "clientsMax"),
+      number("slowlog-log-slower-than", [-1, Number.MAX_SAFE_INTEGER], "slowlogSlowerThanUs"),
+      number("slowlog-max-len", [0, SLOWLOG_LENGTH_MAX], "slowlogLength"),
+      number("latency-monitor-threshold", [0, Number.MAX_SAFE_INTEGER], "latencyThresholdMs"),
+      {
+        names: ["latency-tracking-info-percentiles"],
+        get: () => this.percentiles.join(" "),
+        accept: (text) => {
+          const parts = text.split(" ").filter((part) => part !== "");
+          if (
+            parts.length > PERCENTILES_MAX ||
+            !parts.every((part) => /^\d{1,3}(\.\d{1,6})?$/.test(part) && Number(part) <= 100)
+          ) {
+            return "argument must be at most 16 numbers between 0.0 and 100.0, separated by spaces";
+          }
+          return () => void (this.percentiles = parts.map(Number));
+        },
+      },
+    ];
+  }
+}
+
+const PERCENTILES_MAX = 16;

@@ -1,0 +1,89 @@
+import type { Access, Secrets, User } from "../../execution/acl/index.ts";
+import type { NodeApi } from "../../node/index.ts";
+import type { PubSub } from "../pubsub/index.ts";
+import type { Counts, ResetBaseline, SlowCommands } from "../statistics/index.ts";
+import type { Settings } from "./settings/index.ts";
+
+/**
+ * Which clients may run DEBUG, as in Redis' `enable-debug-command`. `local` allows clients on the loopback interface.
+ */
+export type DebugCommand = "no" | "local" | "yes";
+
+/** Information about the process, and operations on it, that core cannot provide because it has no I/O. */
+export interface ServerFacts {
+  /** The version of sherd. */
+  readonly version: string;
+  readonly processId: number;
+  /** For example `Linux 6.1.0 x86_64`. */
+  readonly system: string;
+  readonly nodeVersion: string;
+  /** True if the client ports use TLS. All nodes of a cluster have the same setting. */
+  readonly tls?: boolean;
+  wallMs(): number;
+  /** Measured on the monotonic clock. */
+  uptimeMs(): number;
+  memory(): { readonly residentBytes: number; readonly heapBytes: number };
+  /** The total memory of the host. */
+  readonly memoryBytes: number;
+  /** The memory that the process may use, which can be less in a container. Defaults to `memoryBytes`. */
+  readonly memoryLimitBytes?: number;
+  /** Returns the CPU time that the process has used. */
+  cpu(): { readonly userSeconds: number; readonly systemSeconds: number };
+  readonly secrets: Secrets;
+  /** The node's data directory. */
+  readonly directory: string;
+  readonly debugCommand: DebugCommand;
+  /** Blocks the whole process for this time, for DEBUG SLEEP. */
+  stall(ms: number): void;
+}
+
+/** The sizes of the client buffers, computed on request. */
+export interface ClientBuffers {
+  readonly largestInputBytes: number;
+  readonly largestOutputBytes: number;
+  readonly totalBytes: number;
+}
+
+/** The statistics about a node's clients that INFO and MEMORY show. */
+export interface ClientStatisticsSource {
+  readonly connected: number;
+  /** The number of blocked clients. */
+  readonly blocked: number;
+  readonly monitors: number;
+  readonly unfinishedInputBytes: number;
+  /** The buffered input of stalled clients, which counts towards a node-wide limit. */
+  readonly backlogBytes: number;
+  readonly unreadReplyBytes: number;
+  /** The three rates are measured over the last whole second. */
+  readonly commandsPerSecond: number;
+  readonly inputBytesPerSecond: number;
+  readonly outputBytesPerSecond: number;
+  /** The peak memory use of the process, sampled once per second. */
+  readonly memoryPeakBytes: number;
+  /** Totals since the process started. */
+  readonly counts: Counts;
+  /** The limits that apply to clients, by their field names in INFO. */
+  readonly limits: Readonly<Record<string, number>>;
+  buffers(): ClientBuffers;
+}
+
+/** The state that the administrative commands read and change. */
+export interface AdminSources {
+  readonly node: NodeApi;
+  readonly facts: ServerFacts;
+  readonly access: Access;
+  readonly settings: Settings;
+  readonly slow: SlowCommands;
+  readonly sinceReset: ResetBaseline;
+  readonly pubsub: PubSub;
+  readonly clients: ClientStatisticsSource;
+}
+
+/** The client that sent a command. */
+export interface Caller {
+  /** Undefined if the client has not authenticated and does not have to. */
+  readonly user: User | undefined;
+  /** True if the client is connected to the cluster port. */
+  readonly redirect: boolean;
+  readonly socket: { readonly remoteAddress: string };
+}

@@ -1,0 +1,162 @@
+import { INPUT_BYTES_MAX, UNFINISHED_BYTES_MIN, UNFINISHED_CHECK_MS } from "../../base/index.ts";
+import { Rates } from "./rates.ts";
+import { StalledClients } from "./stalled-clients.ts";
+import type { Client, SharedState } from "./state/index.ts";
+
+const KIB = 1024;
+const MIB = 1024 * 1024;
+/**
+ * The maximum size of the unread replies of all clients together. Above it, the clients with the most are disconnected.
+ */
+export const UNREAD_REPLIES_BYTES_MAX: number = 1024 * MIB;
+/**
+ * The interval at which unread replies are added up, which takes a millisecond for 10,000 connections. The limit can be
+ * exceeded between two checks.
+ */
+export const UNREAD_REPLIES_CHECK_MS = 250;
+/**
+ * The interval at which idle and slow connections are looked for. 10,000 connections take a fraction of a millisecond.
+ */
+export const CLIENTS_CHECK_MS = 1_000;
+/** Connections, or the memory for partial commands (INPUT_BYTES_MAX), are scarce when this fraction is in use. */
+export const SCARCITY_THRESHOLD = 0.9;
+/** When resources are scarce, a client that has not authenticated within this time is disconnected. */
+export const UNAUTHENTICATED_MS_MAX = 10_000;
+/** A queued transaction of at most this size is never discarded for its memory. 10,000 of them take 80 MiB. */
+const TRANSACTION_SPARED_BYTES: number = 8 * KIB;
+
+/** A client's counters at the previous check. */
+interface Progress {
+  readonly commands: number;
+  readonly inputBytes: number;
+}
+
+/**
+ * Periodically disconnects clients that hold resources needed by others:
+ * - the clients with the most unread replies, when the total is too large (like Redis' `maxmemory-clients`);
+ * - clients that are idle for longer than the `timeout` setting;
+ * - when connections or memory for partial commands are scarce, clients that have stalled in the middle of a command
+ *   and clients that have not authenticated. If memory is scarce, the largest queued transactions are also discarded.
+ *
+ * Slow clients are left alone while resources are plentiful.
+ */
+export class ClientReaper {
+  /** The numbers of clients disconnected since the start of the process, by reason. */
+  closedIdle = 0;
+  closedSlow = 0;
+  closedUnread = 0;
+  /** The total size of unread replies at the last check. */
+  unreadBytes = 0;
+  readonly rates: Rates;
+  readonly stalled: StalledClients;
+  readonly #shared: SharedState;
+  readonly #unfinished: Map<Client, Progress> = new Map();
+  #addedUpMs = 0;
+  #checkedMs = 0;
+  #slowCheckedMs = 0;
+
+  constructor(shared: SharedState) {
+    this.#shared = shared;
+    this.rates = new Rates(shared);
+    this.stalled = new StalledClients(shared);
+  }
+
+  tick(nowMs: number): void {
+    if (nowMs - this.#addedUpMs >= UNREAD_REPLIES_CHECK_MS) {
+      this.#addedUpMs = nowMs;
+      this.#closeUnread();
+    }
+    if (nowMs - this.#checkedMs < CLIENTS_CHECK_MS) return;
+    this.rates.measure(nowMs - this.#checkedMs);
+    this.#checkedMs = nowMs;
+    if (this.#shared.settings.timeoutSeconds > 0) this.#closeIdle(nowMs);
+    if (this.isUnderPressure) this.#closeUnauthenticated();
+    if (this.#isInputScarce) this.#evictTransactions();
+    if (nowMs - this.#slowCheckedMs < UNFINISHED_CHECK_MS) return;
+    this.#slowCheckedMs = nowMs;
+    this.#closeSlow();
+  }
+
+  #closeUnread(): void {
+    this.unreadBytes = 0;
+    for (const client of this.#shared.all) this.unreadBytes += client.unsentBytes;
+    if (this.unreadBytes <= UNREAD_REPLIES_BYTES_MAX) return;
+    const all = Array.from(this.#shared.all, (client) => ({ client, bytes: client.unsentBytes }));
+    all.sort((left, right) => right.bytes - left.bytes);
+    for (const { client, bytes } of all) {
+      if (this.unreadBytes <= UNREAD_REPLIES_BYTES_MAX) return;
+      this.unreadBytes -= bytes;
+      this.closedUnread += 1;
+      const { id, name, socket } = client;
+      const fields = { client: id, name, remote: socket.remoteAddress, unreadBytes: bytes };
+      // All clients share one rate-limit key, so a thousand disconnects produce one log line with a count.
+      const why =
+        "a client that does not read its replies was closed: the unread replies of all clients exceeded the limit, and this client had the most";
+      this.#shared.node.warnRateLimited("unread replies", why, { ...fields, closedSinceStart: this.closedUnread });
+      client.kill();
+    }
+  }
+
+  /** A client that waits for a reply, has subscriptions or uses MONITOR is not idle. */
+  #closeIdle(nowMs: number): void {
+    const oldestMs = nowMs - this.#shared.settings.timeoutSeconds * 1000;
+    for (const client of this.#shared.all) {
+      if (client.activeMs > oldestMs || client.busy || client.isListening) continue;
+      this.closedIdle += 1;
+      client.kill();
+    }
+  }
+
+  /** Without this, clients that have no password could use up all connections. */
+  #closeUnauthenticated(): void {
+    const oldestMs = this.#shared.facts.wallMs() - UNAUTHENTICATED_MS_MAX;
+    for (const client of this.#shared.all) {
+      if (client.user !== undefined || client.openedMs > oldestMs) continue;
+      this.closedIdle += 1;
+      client.kill();
+    }
+  }
+
+  /**
+   * A client can keep a transaction or watched keys indefinitely, which would leave no input budget for other clients.
+   */
+  #evictTransactions(): void {
+    const all = Array.from(this.#shared.all, (client) => ({
+      client,
+      bytes: client.load.transactionBytes,
+    }));
+    all.sort((left, right) => right.bytes - left.bytes);
+    for (const { client, bytes } of all) {
+      if (bytes <= TRANSACTION_SPARED_BYTES || !this.#isInputScarce) return;
+      client.transaction?.evict();
+    }
+  }
+
+  /** A client is slow if, for a whole interval, it completed no command and sent very little of its partial command. */
+  #closeSlow(): void {
+    const before = new Map(this.#unfinished);
+    this.#unfinished.clear();
+    if (!this.isUnderPressure) return;
+    for (const client of this.#shared.all) {
+      if (client.busy || !client.hasPartialInput) continue;
+      const { commands, inputBytes } = client;
+      const then = before.get(client);
+      if (then?.commands === commands && inputBytes - then.inputBytes < UNFINISHED_BYTES_MIN) {
+        this.closedSlow += 1;
+        client.kill();
+      } else {
+        this.#unfinished.set(client, { commands, inputBytes });
+      }
+    }
+  }
+
+  /** Whether connections, or the memory for partial commands, are nearly used up. */
+  get isUnderPressure(): boolean {
+    const { size, settings } = this.#shared;
+    return size >= settings.clientsMax * SCARCITY_THRESHOLD || this.#isInputScarce;
+  }
+
+  get #isInputScarce(): boolean {
+    return this.#shared.input.takenBytes >= INPUT_BYTES_MAX * SCARCITY_THRESHOLD;
+  }
+}

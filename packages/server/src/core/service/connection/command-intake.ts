@@ -1,0 +1,431 @@
+import type { User } from "../../execution/acl/index.ts";
+import type { ScheduledWork } from "../../execution/admission/index.ts";
+import {
+  arityFits,
+  type CommandSpec,
+  type ErrorReply,
+  err,
+  findCommand,
+  isWrite,
+  once,
+  type Reply,
+  type ShardOf,
+  SLOT_NOT_SERVED,
+  shardCommandOf,
+  wrongArity,
+} from "../../execution/commands/index.ts";
+import { Parsed, type RequestParser } from "../../execution/resp/index.ts";
+import type { CommandOrigin } from "../../execution/state-machine/index.ts";
+import type { NodeApi } from "../../node/index.ts";
+import { type Dispatcher, USE_HANDLER, withAclRules } from "../dispatch/index.ts";
+import type { LocalCommands } from "./handlers/index.ts";
+import {
+  concernsKeys,
+  discardedBecauseOf,
+  LOADING,
+  NO_DATABASE_SELECTED,
+  parseDatabase,
+  refusalOf,
+  requestRefusalOf,
+  unknownCommandError,
+} from "./refusals/index.ts";
+import {
+  DeferredReply,
+  InFlightRequest,
+  type ReplyQueue,
+  RewrittenRequest,
+  type ShardOrder,
+} from "./requests/index.ts";
+import { NOT_ONCE, originOf, shardSessionCommand } from "./sessions.ts";
+import { type Client, isExpensive, type SharedState } from "./state/index.ts";
+import { ExecRequest, Transactions, WatchRequest } from "./transactions/index.ts";
+
+/** The maximum number of commands in flight on one connection. At the limit, the connection is not read. */
+export const CONNECTION_INFLIGHT_MAX = 1_024;
+/**
+ * The maximum number of commands in flight on all connections together, which is as many as the node may forward. A
+ * connection may have no more commands in flight than remain free, but always at least one, so a few busy clients
+ * cannot starve the others.
+ */
+export const CONNECTIONS_INFLIGHT_MAX = 8_192;
+
+/** The number of arguments before the wrapped command: SHERD.ONCE and its three numbers. */
+const ONCE_ARGS = 4;
+
+/** A local command that waits until all earlier commands have their replies. */
+interface HeldLocal {
+  readonly spec: CommandSpec;
+  readonly args: readonly Uint8Array[];
+  /** The session and sequence number of an EXEC that is wrapped in SHERD.ONCE. */
+  readonly origin: CommandOrigin | undefined;
+}
+
+/**
+ * Takes one client's commands from the parser and starts them, either on a shard or in a local handler.
+ *
+ * Order: a command that must wait is held, and all later commands wait with it. A read waits for writes in flight to
+ * its shard, a write waits for reads in flight to its shard, and a local command waits for everything. The held command
+ * is retried at the end of the event-loop iteration. Reads of one shard run concurrently. If the node has to retry one
+ * of them, the later reads are repeated after it, because they may have seen an older state than the retry will.
+ *
+ * ACL: each command is checked when it is parsed. A held command is checked again if the user's rules have changed.
+ */
+export class CommandIntake {
+  readonly #client: Client & ScheduledWork;
+  readonly #shared: SharedState;
+  readonly #localCommands: LocalCommands;
+  readonly #node: NodeApi;
+  readonly #dispatcher: Dispatcher;
+  readonly #parser: RequestParser;
+  readonly #replies: ReplyQueue;
+  readonly #order: ShardOrder;
+  readonly #shardOf: ShardOf | undefined;
+  /** The oldest command that has not started. */
+  #held: InFlightRequest | HeldLocal | undefined;
+  /** The user for whom the held command was checked. A change of ACL rules replaces the `User` object. */
+  #heldFor: User | undefined;
+  /** A local command whose reply is deferred. All earlier commands have completed, and no later command starts. */
+  #deferred: DeferredReply | undefined;
+  /** An EXEC in flight that contains SELECT. No later command starts until the database has changed. */
+  #selecting: ExecRequest | undefined;
+  /** Undefined until the first MULTI or WATCH. */
+  #transactions: Transactions | undefined;
+
+  constructor(client: Client & ScheduledWork, shared: SharedState, localCommands: LocalCommands) {
+    this.#client = client;
+    this.#shared = shared;
+    this.#localCommands = localCommands;
+    this.#node = shared.node;
+    this.#dispatcher = shared.dispatcher;
+    this.#parser = client.parser;
+    this.#replies = client.replies;
+    this.#order = client.order;
+    this.#shardOf = shared.dispatcher.shardLookupFor(client);
+  }
+
+  /** True if a command was parsed and has not started. */
+  get hasHeldCommand(): boolean {
+    return this.#held !== undefined;
+  }
+
+  /** Whether another command may start, given the limits on commands in flight and on unread replies. */
+  get mayStart(): boolean {
+    if (this.#deferred !== undefined || this.#isSelecting()) return false;
+    const { isBackedUp, readsToRepeat, length } = this.#replies;
+    if (isBackedUp || readsToRepeat > 0 || length >= CONNECTION_INFLIGHT_MAX) return false;
+    const left = CONNECTIONS_INFLIGHT_MAX - this.#shared.requestsInFlight;
+    return length === 0 || length < left;
+  }
+
+  #isSelecting(): boolean {
+    if (this.#selecting?.reply !== undefined) this.#selecting = undefined;
+    return this.#selecting !== undefined;
+  }
+
+  /** Starts the next command. Returns false if no command can start. */
+  next(): boolean {
+    return this.#held === undefined ? this.#parseNext() : this.#retry();
+  }
+
+  /**
+   * Repeats the reads whose replies were dropped as outdated or too large to buffer. A repeated read returns the
+   * shard's current data, possibly much later, so it is checked against the current ACL rules.
+   */
+  repeatReads(): void {
+    this.#replies.repeatReads((request) => {
+      this.#shared.requestsInFlight += 1;
+      const refusal = requestRefusalOf(request, this.#client, this.#shared);
+      if (refusal === undefined) return this.#node.execute(request);
+      request.complete(refusal);
+      this.#node.requestIteration();
+    });
+  }
+
+  /** Discards the held command. */
+  dropHeld(): void {
+    this.#held = undefined;
+  }
+
+  /** Must be called when a request has completed. */
+  onCompleted(request: InFlightRequest): void {
+    this.#order.completed(request);
+    this.#dispatcher.release(request);
+  }
+
+  /** The client has disconnected. Commands in flight still execute, and their replies are discarded. */
+  close(): void {
+    this.#parser.close();
+    this.#client.backlog.clear();
+    this.#transactions?.end();
+    this.#deferred?.later.abandon();
+    this.#deferred = undefined;
+    this.#client.deferredReply = undefined;
+    this.#replies.clear();
+    this.dropHeld();
+  }
+
+  /** Parses and starts one command. Returns false if there is none, or if it must wait. */
+  #parseNext(): boolean {
+    const parser = this.#parser;
+    switch (parser.next()) {
+      case Parsed.command:
+        return this.#startParsed();
+      case Parsed.refused:
+        // The rejected command may have been part of a transaction, which must not run without it.
+        this.#transactions?.abort();
+        return this.#reply(err(parser.problem));
+      case Parsed.early:
+        this.#transactions?.abort();
+        return this.#reply(LOADING);
+      case Parsed.broken:
+        this.#reply(err(parser.problem));
+        this.#client.finish();
+        return false;
+      default:
+        return this.#refill();
+    }
+  }
+
+  /** Moves the next block of the backlog into the parser. Returns false if the backlog is empty. */
+  #refill(): boolean {
+    const chunk = this.#client.backlog.shift();
+    if (chunk === undefined) return false;
+    // A client that waits for a long pipeline sends nothing meanwhile, but it is not idle.
+    this.#client.activeMs = this.#shared.nowMs;
+    this.#parser.push(chunk);
+    return true;
+  }
+
+  #startParsed(): boolean {
+    const parser = this.#parser;
+    const spec = findCommand(parser.source, parser.from(0), parser.to(0));
+    return spec === once ? this.#startOnce(once) : this.#checkAndStart(spec, 0, undefined);
+  }
+
+  /** Handles SHERD.ONCE: parses the three numbers, and starts the wrapped command like any other. */
+  #startOnce(spec: CommandSpec): boolean {
+    const parser = this.#parser;
+    const given = Array.from({ length: parser.argCount - 1 }, (_, at) => parser.arg(at + 1));
+    if (!arityFits(spec, given.length)) return this.#reject(spec, given, wrongArity(spec.name));
+    const [session, sequence, ackedBelow] = given as [Uint8Array, Uint8Array, Uint8Array];
+    const origin = originOf(session, sequence, ackedBelow);
+    if ("kind" in origin) return this.#reject(spec, given, origin);
+    const inner = findCommand(parser.source, parser.from(ONCE_ARGS), parser.to(ONCE_ARGS));
+    const fits = inner === undefined || inner.opcode !== 0 || inner.subcommands !== undefined || inner.name === "exec";
+    return fits ? this.#checkAndStart(inner, ONCE_ARGS, origin) : this.#reject(spec, given, NOT_ONCE);
+  }
+
+  /** Checks and starts the command whose name is the parser's argument `at`. Returns false if the command must wait. */
+  #checkAndStart(named: CommandSpec | undefined, at: number, origin: CommandOrigin | undefined): boolean {
+    const parser = this.#parser;
+    const count = parser.argCount - at;
+    let spec = named;
+    const args = new Array<Uint8Array>(count - 1);
+    for (let i = 1; i < count; i += 1) args[i - 1] = parser.arg(at + i);
+    if (spec?.opcode === 0) spec = shardCommandOf(spec, args);
+    const client = this.#client;
+    if (client.user?.unrestricted !== true) {
+      const refusal = refusalOf(client, this.#shared, spec, args);
+      if (refusal !== undefined) return this.#reject(spec, args, refusal);
+    }
+    this.#shared.commands += 1;
+    client.commands += 1;
+    if (spec !== undefined) client.lastCommand = spec;
+    if (this.#shared.monitors.size > 0 && spec !== undefined) this.#feedMonitors(spec, args);
+    const refusal = client.subscriber?.refusalOf(spec, args);
+    if (refusal !== undefined) return this.#reject(spec, args, refusal);
+    if (client.selectFailed && spec !== undefined && concernsKeys(spec, args)) {
+      this.#transactions?.abort();
+      return this.#reject(spec, args, NO_DATABASE_SELECTED);
+    }
+    if (this.#transactions !== undefined) {
+      const queued = this.#transactions.queue(spec, parser.arg(at), args);
+      if (queued !== undefined) return queued.type === "error" ? this.#reject(spec, args, queued) : this.#reply(queued);
+    }
+    if (spec === undefined) return this.#reject(spec, args, unknownCommandError(parser.arg(at), args));
+    return spec.opcode === 0 ? this.#startLocal(spec, args, origin) : this.#route(spec, args, origin);
+  }
+
+  /** Starts a command on keys. Returns false if the command must wait. */
+  #route(spec: CommandSpec, args: readonly Uint8Array[], origin: CommandOrigin | undefined): boolean {
+    const client = this.#client;
+    // A session belongs to one shard, so a command in a session is never split.
+    const route =
+      origin === undefined
+        ? this.#dispatcher.route(spec, args, client.database, this.#shardOf, true)
+        : this.#dispatcher.routeToOneShard(spec, args, client.database, this.#shardOf);
+    if (typeof route !== "number") {
+      return route === USE_HANDLER ? this.#startLocal(spec, args, undefined) : this.#reject(spec, args, route);
+    }
+    const group = this.#node.shardOf(route);
+    if (group === undefined) return this.#reject(spec, args, SLOT_NOT_SERVED);
+    const arrivedUs = this.#shared.timer.arrivalUs();
+    const script = withAclRules(client.user, spec, args);
+    const request =
+      script === undefined
+        ? new InFlightRequest(client, spec, args, route, group, isWrite(spec), arrivedUs)
+        : new RewrittenRequest(client, spec, script, route, group, arrivedUs, client.user);
+    if (request.write) request.origin = origin;
+    return this.#start(request);
+  }
+
+  #retry(): boolean {
+    const held = this.#held as InFlightRequest | HeldLocal;
+    this.#held = undefined;
+    const refusal = this.#refusalSince(held);
+    if (refusal !== undefined) {
+      // A later EXEC would otherwise wait for this WATCH's versions.
+      if (held instanceof WatchRequest) held.cancel();
+      return this.#reject(held.spec, held.args, refusal);
+    }
+    return held instanceof InFlightRequest
+      ? this.#startHeld(held)
+      : this.#startLocal(held.spec, held.args, held.origin);
+  }
+
+  /** Returns an error if a held command that was allowed when it arrived is no longer allowed. */
+  #refusalSince(held: InFlightRequest | HeldLocal): ErrorReply | undefined {
+    const client = this.#client;
+    if (client.user !== this.#heldFor) {
+      const refusal =
+        held instanceof InFlightRequest
+          ? requestRefusalOf(held, client, this.#shared)
+          : refusalOf(client, this.#shared, held.spec, held.args);
+      if (refusal !== undefined) return refusal;
+    }
+    // The command may have waited for an EXEC that contained SUBSCRIBE.
+    return client.subscriber?.refusalOf(held.spec, held.args);
+  }
+
+  /** Holds a command that must wait. Always returns false, which callers return in turn. */
+  #hold(held: InFlightRequest | HeldLocal): boolean {
+    this.#held = held;
+    this.#heldFor = this.#client.user;
+    return false;
+  }
+
+  #feedMonitors(spec: CommandSpec, args: readonly Uint8Array[]): void {
+    this.#shared.monitors.show(this.#client, spec, args, this.#shared.facts.wallMs());
+  }
+
+  /** Starts a request that may be an EXEC. */
+  #startHeld(request: InFlightRequest): boolean {
+    const isStarted = this.#start(request);
+    if (isStarted && request instanceof ExecRequest && request.selects) this.#selecting = request;
+    return isStarted;
+  }
+
+  #start(request: InFlightRequest): boolean {
+    if (this.#shared.pause.holds(request.write) || !this.#order.mayStart(request)) return this.#hold(request);
+    if (request.write && !this.#dispatcher.admitWrite(request, this.#client)) return this.#hold(request);
+    this.#order.started(request);
+    this.#shared.requestsInFlight += 1;
+    this.#replies.enqueue(request);
+    if (request.mayRunScripts) {
+      request.traced = this.#shared.monitors.size > 0;
+      this.#replies.holdMessagesAfter(request);
+    }
+    this.#node.execute(request);
+    return true;
+  }
+
+  /** Starts a local command. It may change how replies are encoded, so all earlier replies must be written first. */
+  #startLocal(spec: CommandSpec, args: readonly Uint8Array[], origin: CommandOrigin | undefined): boolean {
+    if (spec.family === "transactions") return this.#transact(spec, args, origin);
+    if (spec.family === "sessions") return this.#changeSession(spec, args);
+    if (!this.#replies.empty || this.#shared.pause.holdsCommand(spec)) return this.#hold({ spec, args, origin });
+    // A command with an opcode does its work on the shards, not in its handler.
+    if (spec.opcode > 0 || !isExpensive(spec, this.#shared.pubsub)) return this.#runLocal(spec, args);
+    return this.#runWhenAdmitted({ spec, args, origin }, () => this.#runLocal(spec, args));
+  }
+
+  #runWhenAdmitted(held: HeldLocal, run: () => boolean): boolean {
+    return this.#node.admission.run(this.#client, run) ?? this.#hold(held);
+  }
+
+  /** Handles SHERD.OPEN and SHERD.CLOSE. A session is stored in a shard, so both are writes to that shard. */
+  #changeSession(spec: CommandSpec, args: readonly Uint8Array[]): boolean {
+    const slot = this.#dispatcher.routeToOneShard(spec, args, 0, undefined);
+    if (typeof slot !== "number") return this.#reject(spec, args, slot);
+    const group = this.#node.shardOf(slot);
+    if (group === undefined) return this.#reject(spec, args, SLOT_NOT_SERVED);
+    const run = shardSessionCommand(spec, args);
+    if ("kind" in run) return this.#reject(spec, args, run);
+    const arrivedUs = this.#shared.timer.arrivalUs();
+    return this.#start(new RewrittenRequest(this.#client, spec, run, slot, group, arrivedUs));
+  }
+
+  #runLocal(spec: CommandSpec, args: readonly Uint8Array[]): boolean {
+    const result = this.#localCommands.execute(spec, args, this.#client);
+    return result instanceof DeferredReply ? this.#await(result) : this.#reply(result);
+  }
+
+  #await(deferred: DeferredReply): boolean {
+    this.#deferred = deferred;
+    this.#client.deferredReply = deferred.later;
+    this.#replies.enqueue(deferred);
+    deferred.later.await((reply) => this.#onDeferredReply(deferred, reply));
+    return true;
+  }
+
+  #onDeferredReply(deferred: DeferredReply, reply: Reply): void {
+    this.#deferred = undefined;
+    this.#client.deferredReply = undefined;
+    this.#replies.removeOnly(deferred);
+    const { timer } = this.#shared;
+    timer.completedLocally(deferred.command, reply, timer.sinceUs(deferred.fromUs));
+    this.#reply(reply);
+    this.#client.wake();
+    this.#node.requestIteration();
+  }
+
+  #transact(spec: CommandSpec, args: readonly Uint8Array[], origin: CommandOrigin | undefined): boolean {
+    if (this.#transactions === undefined) {
+      this.#transactions = new Transactions(this.#client, this.#shared, this.#localCommands);
+      this.#client.transaction = this.#transactions;
+    }
+    // An EXEC that involves a shard asks admission control later, when the shard has replied.
+    const needsAdmission =
+      spec.name === "exec" && this.#transactions.hasExpensiveLocalCommands && !this.#transactions.needsShard;
+    const held = { spec, args, origin };
+    return needsAdmission ? this.#runWhenAdmitted(held, () => this.#step(held)) : this.#step(held);
+  }
+
+  #step(held: HeldLocal): boolean {
+    const { spec, args, origin } = held;
+    const transactions = this.#transactions as Transactions;
+    const step = transactions.handle(spec, args);
+    if (step instanceof InFlightRequest) {
+      if (step.write) step.origin = origin;
+      return this.#startHeld(step);
+    }
+    if (step !== undefined) {
+      this.#shared.timer.countLocal(spec, step);
+      return this.#reply(step);
+    }
+    return this.#hold(held);
+  }
+
+  /** Replies to a command that is rejected before it starts. */
+  #reject(spec: CommandSpec | undefined, args: readonly Uint8Array[], reply: Reply): boolean {
+    // A client that ignores a failed SELECT would send its next commands to the wrong database.
+    const [database] = args;
+    const isOther =
+      spec?.name === "select" && database !== undefined && parseDatabase(database) !== this.#client.database;
+    if (isOther) this.#client.selectFailed = true;
+    return this.#reply(this.#shared.countRejected(spec, spec?.name === "exec" ? this.#discard(reply) : reply));
+  }
+
+  /** A rejected EXEC ends the transaction, as a successful one does. Later commands must not be queued. */
+  #discard(reply: Reply): Reply {
+    this.#transactions?.end();
+    return reply.type === "error" && reply.kind !== "EXECABORT" ? discardedBecauseOf(reply) : reply;
+  }
+
+  /** Queues a reply. Always returns true, which callers return in turn: another command may start. */
+  #reply(reply: Reply): boolean {
+    if (reply.type === "error") this.#shared.statistics.recordError(reply.kind);
+    this.#replies.add(reply);
+    return true;
+  }
+}

@@ -1,0 +1,138 @@
+import { expect, test } from "vitest";
+import { decodeKeyWait, encodeKeyOffer, KEY_WAIT } from "../../execution/state-machine/index.ts";
+import type { Request } from "../../replication/replica/index.ts";
+import { DRAIN_IDLE_MS } from "./connection.ts";
+import { BACKLOG_BYTES_FREE } from "./state/index.ts";
+import { world } from "./testing/world.ts";
+
+const manual = { manual: true } as const;
+
+test("a protocol error is reported in order, and then the connection is closed", () => {
+  const { node, client } = world(manual);
+  client.sendRaw("*2\r\n$3\r\nGET\r\n$1\r\nk\r\n*1\r\n!oops\r\n*1\r\n$4\r\nPING\r\n");
+  expect(client.closed).toBe(false);
+  node.answer();
+  node.pass();
+  expect(client.take()).toEqual([null, "-ERR Protocol error: expected '$', got '!'"]);
+  expect(client.closed).toBe(true);
+});
+
+test("after QUIT or a half-close, earlier commands get their replies before the socket closes", () => {
+  const quitting = world(manual);
+  quitting.client.pipeline(["GET", "k"], ["QUIT"], ["GET", "k"]);
+  quitting.node.answer();
+  quitting.node.pass();
+  expect(quitting.client.take()).toEqual([null, "OK"]);
+  expect([quitting.client.closed, quitting.node.waiting.length]).toEqual([true, 0]);
+
+  const half = world(manual);
+  half.client.pipeline(["SET", "k", "1"], ["GET", "k"]);
+  half.client.connection.onEnd();
+  half.node.answer();
+  half.node.pass();
+  expect(half.client.closed).toBe(false);
+  half.node.answer();
+  half.node.pass();
+  expect(half.client.take()).toEqual(["OK", "1"]);
+  expect(half.client.closed).toBe(true);
+});
+
+test("a half-close unblocks the client, which still gets an element that is already being popped", () => {
+  const waiting = world(manual);
+  waiting.client.send("BLPOP", "l", "0");
+  // The first attempt finds nothing, and the node then asks the shard's leader for a notification.
+  waiting.node.answer();
+  waiting.client.connection.onEnd();
+  waiting.node.pass();
+  expect([waiting.client.take(), waiting.client.closed]).toEqual([[null], true]);
+
+  const taking = world(manual);
+  taking.client.send("BLPOP", "l", "0");
+  taking.client.connection.onEnd();
+  taking.node.pass();
+  expect(taking.client.closed).toBe(false);
+  taking.node.waiting[0]?.complete({ type: "array", items: [] });
+  taking.node.pass();
+  expect([taking.client.take(), taking.client.closed]).toEqual([[[]], true]);
+});
+
+test("a notification for a disconnected client is passed on to the next blocked client", () => {
+  const { node, client } = world(manual);
+  client.send("BLPOP", "l", "0");
+  node.answer();
+  const [asked] = node.waiting;
+  client.connection.onEnd();
+  asked?.complete(encodeKeyOffer({ at: 0, most: 1 }));
+  const passed = node.waiting.at(-1) as Request;
+  expect([passed.spec, decodeKeyWait(passed.slot, passed.args).leftMs]).toEqual([KEY_WAIT, 0]);
+  passed.complete({ type: "integer", value: 0 });
+  expect(node.waiting).toHaveLength(2);
+});
+
+test("a blocked client is read, within a limit, so that its disconnect is noticed", () => {
+  const { node, client } = world(manual);
+  client.send("BLPOP", "l", "0");
+  node.answer();
+  client.send("PING");
+  client.send("PING");
+  expect(client.paused).toBe(false);
+  client.send("ECHO", "x".repeat(BACKLOG_BYTES_FREE));
+  expect(client.paused).toBe(true);
+});
+
+test("a disconnected client's commands still execute, and its state is freed", () => {
+  const { node, client, connections } = world(manual);
+  client.pipeline(["SET", "k", "1"], ["GET", "k"]);
+  client.connection.onClose();
+  expect(connections.size).toBe(0);
+  node.answerAll();
+  node.pass();
+  expect([node.rows.size, node.executed]).toEqual([1, ["set"]]);
+  expect(client.take()).toEqual([]);
+});
+
+test("at shutdown a connection keeps serving until it is idle, and then closes", () => {
+  const { node, client, after } = world(manual);
+  const other = world();
+  other.after(DRAIN_IDLE_MS);
+  other.client.connection.beginDrain();
+  expect(other.client.closed).toBe(true);
+  client.pipeline(["SET", "k", "1"], ["GET", "k"]);
+  client.connection.beginDrain();
+  client.send("GET", "k");
+  client.sendRaw("*1\r\n$4\r\nPI");
+  for (let turn = 0; turn < 3; turn += 1) {
+    node.answerAll();
+    node.pass();
+  }
+  expect(client.take()).toEqual(["OK", "1", "1"]);
+  expect(client.closed).toBe(false);
+  client.sendRaw("NG\r\n");
+  expect(client.take()).toEqual(["PONG"]);
+  // A command sent right after the reply would be lost.
+  after(DRAIN_IDLE_MS - 1);
+  expect(client.ask("PING")).toBe("PONG");
+  after(DRAIN_IDLE_MS - 1);
+  expect(client.closed).toBe(false);
+  after(1);
+  expect(client.closed).toBe(true);
+});
+
+test("after the shutdown deadline a connection replies to what has arrived, and discards further input", () => {
+  const { node, client } = world(manual);
+  client.pipeline(["SET", "k", "1"], ["GET", "k"], ["PING"]);
+  // Input that cannot be processed yet stays in the kernel's buffers.
+  client.send("GET", "k");
+  expect(client.paused).toBe(true);
+  client.connection.beginDrain();
+  client.connection.shutDown();
+  client.send("SET", "k", "2");
+  for (let turn = 0; turn < 3; turn += 1) {
+    node.answerAll();
+    node.pass();
+  }
+  expect(client.take()).toEqual(["OK", "1", "PONG", "1"]);
+  expect(client.closed).toBe(true);
+  expect(client.paused).toBe(false);
+  expect([...(node.rows.get("k")?.payload ?? [])]).toEqual([...Buffer.from("1")]);
+});

@@ -1,0 +1,280 @@
+import type { ScheduledWork } from "../../execution/admission/index.ts";
+import { NIL, type Reply } from "../../execution/commands/index.ts";
+import type { PushedMessage } from "../pubsub/index.ts";
+import { CommandIntake } from "./command-intake.ts";
+import type { LocalCommands } from "./handlers/index.ts";
+import type { ClientSocket, InFlightRequest } from "./requests/index.ts";
+import { CONNECTION_OUTPUT_BYTES_PAUSE } from "./requests/index.ts";
+import { Client, COMMANDS_PER_CLOCK_CHECK, type SharedState } from "./state/index.ts";
+
+/** During shutdown, a connection closes after it has been idle this long. Its client has been redirected by then. */
+export const DRAIN_IDLE_MS = 200;
+
+/**
+ * One client's connection. It decides when commands are read, when replies are flushed, and when the socket closes. The
+ * connection feeds input to `CommandIntake` as long as the client reads its replies and no limit is reached, and closes
+ * only after every accepted command has its reply.
+ */
+export class Connection extends Client implements ScheduledWork {
+  readonly #shared: SharedState;
+  readonly #intake: CommandIntake;
+  #running = false;
+  /** The connection is scheduled to run at the end of this event-loop iteration. */
+  #scheduled = false;
+  #paused = false;
+  /** There is input that could not be processed yet. */
+  #waiting = false;
+  /** No further commands are accepted. The socket closes when the commands in flight have their replies. */
+  #finishing = false;
+  /** New input is ignored, because the client has closed its side or the shutdown deadline has passed. */
+  #ended = false;
+  /** The client has closed its side, so it may no longer read the reply to a blocking command. */
+  #halfClosed = false;
+  /** The node is shutting down. The socket closes as soon as the client is idle. */
+  #draining = false;
+
+  constructor(id: number, socket: ClientSocket, redirect: boolean, shared: SharedState, localCommands: LocalCommands) {
+    super(id, socket, redirect, shared, shared.access, shared.facts.wallMs(), shared.nowMs);
+    this.#shared = shared;
+    this.#intake = new CommandIntake(this, shared, localCommands);
+  }
+
+  /** Sends a pub/sub message, but never before the reply to the command that published it. */
+  override push(message: PushedMessage): void {
+    if (this.closed || this.#finishing) return;
+    if (this.#running) return this.replies.pushOwn(message);
+    if (!this.replies.push(message)) return;
+    if (this.replies.out.length > CONNECTION_OUTPUT_BYTES_PAUSE) this.#flush();
+    this.#schedule();
+    this.#shared.node.requestIteration();
+  }
+
+  override revokeAccess(): void {
+    this.user = undefined;
+    this.#intake.dropHeld();
+    this.finish();
+    this.#schedule();
+    this.#shared.node.requestIteration();
+  }
+
+  override get busy(): boolean {
+    return this.replies.length > 0 || this.#intake.hasHeldCommand;
+  }
+
+  override sendUnsolicited(reply: Reply): void {
+    this.replies.out.reply(reply);
+    this.#schedule();
+    this.#shared.node.requestIteration();
+  }
+
+  override kill(): void {
+    this.#finishing = true;
+    this.socket.destroy();
+    this.onClose();
+  }
+
+  override wake(): void {
+    this.#schedule();
+  }
+
+  /** The key under which admission control accounts for this client's cost. */
+  get client(): number {
+    return this.id;
+  }
+
+  /**
+   * Admission control calls this when the held command may ask again. If the command cannot start now, a later run
+   * retries it.
+   */
+  runTimeSlice(): boolean {
+    this.#run();
+    return true;
+  }
+
+  /** Takes ownership of the chunk. The caller must not modify it afterwards. */
+  onData(chunk: Uint8Array): void {
+    if (this.closed || this.#finishing || this.#ended) return;
+    this.activeMs = this.#shared.nowMs;
+    this.inputBytes += chunk.length;
+    this.#shared.inputBytes += chunk.length;
+    // Most waits end within the iteration, so only a client that keeps sending gets a backlog, and with it
+    // backpressure.
+    if (this.#waiting || this.backlog.bytes > 0) this.backlog.push(chunk);
+    else this.parser.push(chunk);
+    this.#run();
+  }
+
+  /** The socket's output buffer has drained. */
+  onDrain(): void {
+    this.replies.drained();
+    this.#run();
+  }
+
+  /**
+   * The client closed its side. Commands that it already sent still get replies, but blocking commands stop blocking.
+   */
+  onEnd(): void {
+    this.#ended = true;
+    this.#halfClosed = true;
+    this.#run();
+  }
+
+  /** The socket is closed. Commands in flight still execute, and their replies are discarded. */
+  onClose(): void {
+    if (this.closed) return;
+    this.closed = true;
+    this.#intake.close();
+    if (this.subscriber !== undefined) this.#shared.pubsub.end(this.subscriber);
+    if (this.monitors) this.#shared.monitors.remove(this);
+    this.#shared.remove(this);
+  }
+
+  override finish(): void {
+    this.#finishing = true;
+  }
+
+  /**
+   * Starts a graceful shutdown. The connection keeps serving until it has nothing in flight and has been idle for a
+   * moment, so that a client that is being redirected or is waiting for replies loses nothing.
+   */
+  beginDrain(): void {
+    this.#draining = true;
+    this.#shared.draining = true;
+    this.#shared.unpause();
+    this.#shared.stopAwaitingUsers();
+    this.#run();
+  }
+
+  /**
+   * The shutdown deadline has passed. Commands that have already arrived get replies, and then the connection closes.
+   */
+  shutDown(): void {
+    this.#ended = true;
+    this.#run();
+  }
+
+  override onIterationEnd(): void {
+    this.#scheduled = false;
+    this.#run();
+  }
+
+  /** A request has completed. Writes its reply, and the later replies that were waiting for it. */
+  override onCompleted(request: InFlightRequest): void {
+    this.#shared.requestsInFlight -= 1;
+    if (!this.closed && this.replies.dropIfNeeded(request)) return this.#schedule();
+    this.#shared.timer.completed(request);
+    if (request.traced)
+      this.#shared.monitors.showScriptCalls(this, request.reply as Reply, this.#shared.facts.wallMs());
+    this.#intake.onCompleted(request);
+    if (this.closed) return;
+    if (!this.replies.complete(request)) {
+      // The reply waits for an earlier one, but the held command may have been waiting only for this request.
+      if (this.#intake.hasHeldCommand) this.#schedule();
+      return;
+    }
+    if (this.#running) return;
+    // No new command may start while the node is completing requests. The connection continues at the end of the
+    // iteration.
+    if (this.replies.out.length > CONNECTION_OUTPUT_BYTES_PAUSE) this.#flush();
+    this.#schedule();
+  }
+
+  override onRetried(request: InFlightRequest): void {
+    // If this read is already overtaken, so are the reads after it, and no command has started since.
+    if (this.closed || request.write || request.overtaken) return;
+    this.replies.overtake(request);
+    this.#schedule();
+  }
+
+  override onPostponed(request: InFlightRequest, bytes: number): void {
+    // The client has disconnected, so the read need not be repeated.
+    if (this.closed) return request.complete(NIL);
+    this.#shared.requestsInFlight -= 1;
+    this.replies.postpone(request, bytes);
+    this.#schedule();
+  }
+
+  /** Starts commands until the input is used up or a command must wait, and then flushes the replies. */
+  #run(): void {
+    if (this.#running || this.closed) return;
+    if (this.user === undefined && this.#shared.access.undecided) {
+      this.#waiting = this.hasPartialInput;
+      this.#regulateInput();
+      return;
+    }
+    // Reset a stall that has ended, so that its duration is not added to a stall that may begin below.
+    if (!this.#isStalled()) this.backlog.setStalled(false);
+    this.#running = true;
+    let more = true;
+    for (let taken = 1; more && !this.#finishing && this.#intake.mayStart; taken += 1) {
+      more = this.#intake.next();
+      this.replies.endCommand();
+      if (this.replies.out.length > CONNECTION_OUTPUT_BYTES_PAUSE) this.#flush();
+      if (taken % COMMANDS_PER_CLOCK_CHECK === 0 && this.#shared.timeSlice.isOver) {
+        this.#schedule();
+        this.#shared.node.requestIteration();
+        break;
+      }
+    }
+    this.#running = false;
+    this.#waiting = more || this.#intake.hasHeldCommand;
+    this.#flush();
+    if (this.replies.readsToRepeat > 0 && !this.replies.isBackedUp) {
+      this.#intake.repeatReads();
+      // Reads that the user's ACL rules no longer allow have just been rejected.
+      this.#flush();
+    }
+    const over = !this.busy && this.#shouldClose(more);
+    if (over) this.#finishing = true;
+    this.#regulateInput();
+    if (over) this.socket.close();
+    else if (this.#halfClosed) this.blockedBy?.unblock?.();
+  }
+
+  /** Pauses or resumes the socket. */
+  #regulateInput(): void {
+    if (this.#finishing) this.backlog.clear();
+    this.backlog.setStalled(this.#isStalled());
+    // Input that will not be executed is read and discarded. Otherwise a client that is still writing would never get
+    // to read its last replies, and closing a socket with unread input resets the connection.
+    const reads = this.#finishing || this.#ended || (this.backlog.acceptsMore && !this.#keepsPause());
+    if (reads !== this.#paused) return;
+    this.#paused = !reads;
+    if (reads) this.socket.resume();
+    else this.socket.pause();
+  }
+
+  /** The backlog has moved into the parser, where its commands still wait for the node. */
+  #keepsPause(): boolean {
+    return this.#paused && this.#waiting && !this.#isStalled();
+  }
+
+  /**
+   * A client is stalled if the node cannot end its wait. The socket of a blocked client must also be read to notice a
+   * disconnect, so that the element it waits for goes to another client. CLIENT PAUSE is not a stall, because it ends
+   * at a known time.
+   */
+  #isStalled(): boolean {
+    return this.replies.isBackedUp || this.blockedBy !== undefined;
+  }
+
+  #shouldClose(more: boolean): boolean {
+    if (this.#finishing) return true;
+    return !more && (this.#ended || (this.#draining && !this.hasPartialInput && this.#isIdle()));
+  }
+
+  /** Closing right after a reply could lose the next command, which the client sends as soon as it sees that reply. */
+  #isIdle(): boolean {
+    return this.#shared.nowMs - this.activeMs >= DRAIN_IDLE_MS;
+  }
+
+  #schedule(): void {
+    if (this.#scheduled) return;
+    this.#scheduled = true;
+    this.#shared.schedule(this);
+  }
+
+  #flush(): void {
+    this.#shared.outputBytes += this.replies.flush();
+  }
+}

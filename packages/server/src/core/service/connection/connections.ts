@@ -1,0 +1,92 @@
+import { LEADERLESS_HOLD_MS } from "../../base/index.ts";
+import type { NodeApi } from "../../node/index.ts";
+import type { ServerFacts } from "../admin/index.ts";
+import { ClientReaper } from "./client-reaper.ts";
+import { ClientStatisticsView } from "./client-statistics.ts";
+import { Connection } from "./connection.ts";
+import { LocalCommands } from "./handlers/index.ts";
+import { allowsSubscriptions } from "./refusals/index.ts";
+import type { ClientSocket } from "./requests/index.ts";
+import { SharedState } from "./state/index.ts";
+
+/**
+ * All connections of a node, on both RESP ports. This class opens them, and notifies them of event-loop iterations,
+ * ticks and new cluster maps.
+ */
+export class Connections extends SharedState {
+  readonly reaper: ClientReaper = new ClientReaper(this);
+  readonly #localCommands: LocalCommands = new LocalCommands(this, new ClientStatisticsView(this, this.reaper));
+  #lastId = 0;
+  /**
+   * Until this time, unauthenticated clients wait for the node to load the ACL users. Undefined before the first tick.
+   */
+  #usersDeadlineMs: number | undefined;
+
+  constructor(node: NodeApi, facts: ServerFacts) {
+    super(node, facts);
+    this.access.update(node.map?.users?.list, node.mapIsCurrent);
+    node.onMap(() => this.#onMap());
+    node.onIterationEnd(() => this.#onIterationEnd());
+    node.onTick((nowMs) => this.#onTick(nowMs));
+  }
+
+  /**
+   * Returns undefined if the node has reached `maxclients`. With `redirect`, the connection replies MOVED instead of
+   * forwarding.
+   */
+  open(socket: ClientSocket, redirect: boolean): Connection | undefined {
+    if (this.size >= this.settings.clientsMax) {
+      this.rejected += 1;
+      return undefined;
+    }
+    this.#lastId += 1;
+    this.accepted += 1;
+    const connection = new Connection(this.#lastId, socket, redirect, this, this.#localCommands);
+    this.clients.set(connection.id, connection);
+    return connection;
+  }
+
+  #onTick(nowMs: number): number | undefined {
+    this.timer.onTick();
+    if (nowMs >= (this.pause.endsMs ?? Number.POSITIVE_INFINITY)) this.unpause();
+    this.#usersDeadlineMs ??= nowMs + LEADERLESS_HOLD_MS;
+    if (nowMs >= this.#usersDeadlineMs) this.stopAwaitingUsers();
+    if (this.draining) this.wakeAll();
+    this.waits.tick(nowMs);
+    this.reaper.tick(nowMs);
+    this.slow.watch(this.node.latencySources);
+    const hasStalled = this.reaper.stalled.tick(nowMs);
+    return this.draining || hasStalled || this.waits.waiting > 0 ? nowMs : this.pause.endsMs;
+  }
+
+  /**
+   * Applies changed ACL rules from each client's next command on. A client whose user was deleted or disabled is
+   * disconnected. A client that connected before the users were loaded is treated as if it had connected now.
+   */
+  #onMap(): void {
+    const { undecided } = this.access;
+    if (!this.access.update(this.node.map.users?.list, this.node.mapIsCurrent)) return;
+    if (undecided) this.wakeAll();
+    for (const client of this.clients.values()) {
+      const { user, subscriber } = client;
+      const now = user === undefined ? this.access.initial : this.access.renewed(user);
+      if (now === undefined && user !== undefined) client.revokeAccess();
+      else if (now !== undefined && subscriber !== undefined && !allowsSubscriptions(now, subscriber))
+        client.revokeAccess();
+      else client.user = now;
+    }
+  }
+
+  #onIterationEnd(): void {
+    this.timer.onIterationEnd();
+    this.timeSlice.begin();
+    if (this.scheduled.length > 0) {
+      const { scheduled } = this;
+      // Clients with more to do schedule themselves again, for the next iteration.
+      this.scheduled = [];
+      for (const client of scheduled) client.onIterationEnd();
+    }
+    this.timer.afterIteration();
+    this.timeSlice.begin();
+  }
+}

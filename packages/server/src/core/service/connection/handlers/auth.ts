@@ -1,0 +1,98 @@
+import { latin1Bytes } from "../../../base/index.ts";
+import { DEFAULT_USER, type User } from "../../../execution/acl/index.ts";
+import {
+  bulkText,
+  type ErrorReply,
+  err,
+  errorReply,
+  integer,
+  mapOf,
+  type NodeHandlers,
+  OK,
+  parseInt64,
+  quoted,
+  type Reply,
+  SYNTAX_ERROR,
+  word,
+} from "../../../execution/commands/index.ts";
+import { REDIS_COMPATIBLE_VERSION } from "../../admin/index.ts";
+import { authenticate } from "../refusals/index.ts";
+import type { Client, SharedState } from "../state/index.ts";
+import { NAME_CHARACTERS, nameFrom } from "./client-name.ts";
+
+const NO_PASSWORD = err(
+  "AUTH <password> called without any password configured for the default user. Are you sure your configuration is correct?",
+);
+const HELLO_UNAUTHENTICATED = errorReply(
+  "NOAUTH",
+  "HELLO must be called with the client already authenticated, otherwise the HELLO <proto> AUTH <user> <pass> option can " +
+    "be used to authenticate the client and select the RESP protocol version at the same time",
+);
+
+const isRefusal = (result: User | ErrorReply): result is ErrorReply => "kind" in result;
+
+function hello(args: readonly Uint8Array[], client: Client, shared: SharedState): Reply {
+  let version = client.resp;
+  let name: string | undefined;
+  let { user } = client;
+  const requested = args[0];
+  if (requested !== undefined) {
+    const number = parseInt64(requested);
+    if (number === undefined) return err("Protocol version is not an integer or out of range");
+    if (number !== 2n && number !== 3n) return errorReply("NOPROTO", "unsupported protocol version");
+    version = number === 2n ? 2 : 3;
+  }
+  for (let at = 1; at < args.length; ) {
+    const option = word(args[at] as Uint8Array);
+    const first = args[at + 1];
+    const second = args[at + 2];
+    if (option === "auth" && first !== undefined && second !== undefined) {
+      const result = authenticate(client, shared, first, second);
+      if (isRefusal(result)) return result;
+      user = result;
+      at += 3;
+    } else if (option === "setname" && first !== undefined) {
+      name = nameFrom(first);
+      if (name === undefined) return NAME_CHARACTERS;
+      at += 2;
+    } else {
+      return err(`Syntax error in HELLO option '${quoted(args[at] as Uint8Array)}'`);
+    }
+  }
+  // While the ACL users are loading, a client may already negotiate the protocol, as it may while Redis is loading.
+  if (user === undefined && !shared.access.mayBeOpen) return HELLO_UNAUTHENTICATED;
+  // The connection changes only after all arguments have been validated.
+  client.user = user;
+  client.resp = version;
+  if (name !== undefined) client.name = name;
+  const fields: [string, Reply][] = [
+    ["server", bulkText("redis")],
+    ["version", bulkText(REDIS_COMPATIBLE_VERSION)],
+    ["proto", integer(version)],
+    ["id", integer(client.id)],
+    ["mode", bulkText("cluster")],
+    ["role", bulkText("master")],
+    ["modules", { type: "array", items: [] }],
+  ];
+  // The field that Redis does not have comes last, for clients that read fields by position.
+  fields.push(["sherd_version", bulkText(shared.facts.version)]);
+  return mapOf(fields);
+}
+
+function auth(args: readonly Uint8Array[], client: Client, shared: SharedState): Reply {
+  if (args.length > 2) return SYNTAX_ERROR;
+  const { access } = shared;
+  const [first, second] = args as [Uint8Array, Uint8Array | undefined];
+  // A client that uses the one-argument form expects the default user to have a password.
+  if (second === undefined && access.current && access.users.get(DEFAULT_USER)?.nopass === true) return NO_PASSWORD;
+  const name = second === undefined ? latin1Bytes(DEFAULT_USER) : first;
+  const result = authenticate(client, shared, name, second ?? first);
+  if (isRefusal(result)) return result;
+  client.user = result;
+  return OK;
+}
+
+export const authHandlers = (shared: SharedState): NodeHandlers<Client> => ({
+  auth: (args, client) => auth(args, client, shared),
+  hello: (args, client) => hello(args, client, shared),
+});

@@ -1,0 +1,231 @@
+import { latin1, utf8 } from "../../../base/index.ts";
+import { DEFAULT_USER } from "../../../execution/acl/index.ts";
+import {
+  bulkText,
+  err,
+  errorReply,
+  integer,
+  NIL,
+  NOT_AN_INTEGER,
+  type NodeHandlers,
+  OK,
+  ONE,
+  parseInt64,
+  parseTimeoutMs,
+  type Reply,
+  SYNTAX_ERROR,
+  verbatim,
+  word,
+  wrongForm,
+  ZERO,
+} from "../../../execution/commands/index.ts";
+import { type Client, PauseMode, type SharedState } from "../state/index.ts";
+import { clientsMatching, clientTypeNamed, clientTypeOf } from "./client-filter.ts";
+import { NAME_CHARACTERS, nameFrom } from "./client-name.ts";
+
+/** The longest CLIENT PAUSE. A pause that an operator forgets ends after a month at most. */
+export const CLIENT_PAUSE_MS_MAX: number = 31 * 24 * 60 * 60 * 1000;
+
+const UNBLOCKED = errorReply("UNBLOCKED", "client unblocked via CLIENT UNBLOCK");
+
+const NO_TRACKING = err("keys are not tracked here: sherd has no server-assisted client-side caching");
+
+/** The memory of an open connection apart from its buffers: the connection, parser, writer and socket objects. */
+const CONNECTION_BYTES = 4_096;
+
+/**
+ * Redis' client flags: O for MONITOR, P for subscriptions, x for MULTI, b for blocked, r for READONLY, and N for none.
+ */
+function flagsOf({ load, subscriber, monitors, stale, blockedBy }: Client): string {
+  const listens = (subscriber?.total ?? 0) > 0;
+  const letters = { O: monitors, P: listens, x: load.queued >= 0, b: blockedBy !== undefined, r: stale };
+  const flags = Object.entries(letters).map(([letter, is]) => (is ? letter : ""));
+  return flags.join("") || "N";
+}
+
+/** Formats one line of CLIENT LIST, with Redis' fields in Redis' order. `fd` and `events` are constants. */
+function describe(client: Client, { facts, nowMs }: SharedState): string {
+  const { load } = client;
+  const { pendingBytes } = client.socket;
+  const seconds = (ms: number): number => Math.max(0, Math.floor(ms / 1000));
+  const memory =
+    CONNECTION_BYTES +
+    load.bufferedBytes +
+    load.spareBytes +
+    load.transactionBytes +
+    load.outputCapacityBytes +
+    load.waitingBytes +
+    pendingBytes;
+  const fields: readonly (readonly [string, string | number])[] = [
+    ["id", client.id],
+    ["addr", client.socket.remoteAddress],
+    ["laddr", client.socket.localAddress],
+    ["fd", -1],
+    ["name", client.name],
+    ["age", seconds(facts.wallMs() - client.openedMs)],
+    ["idle", seconds(nowMs - client.activeMs)],
+    ["flags", flagsOf(client)],
+    ["db", client.database],
+    ["sub", client.subscriber?.names.channel.size ?? 0],
+    ["psub", client.subscriber?.names.pattern.size ?? 0],
+    ["ssub", client.subscriber?.names.shardChannel.size ?? 0],
+    ["multi", load.queued],
+    ["watch", load.watched],
+    ["qbuf", load.bufferedBytes],
+    ["qbuf-free", load.spareBytes],
+    ["multi-mem", load.transactionBytes],
+    ["rbs", load.outputCapacityBytes],
+    ["obl", load.outputBytes],
+    ["oll", load.pendingReplies],
+    ["omem", pendingBytes + load.waitingBytes],
+    ["tot-mem", memory],
+    ["events", "r"],
+    ["cmd", client.lastCommand?.name ?? "NULL"],
+    ["user", client.user?.name ?? DEFAULT_USER],
+    ["redir", -1],
+    ["resp", client.resp],
+    ["lib-name", client.libraryName],
+    ["lib-ver", client.libraryVersion],
+  ];
+  return fields.map(([name, value]) => `${name}=${value}`).join(" ");
+}
+
+function list([option, ...values]: readonly Uint8Array[], shared: SharedState): Reply {
+  let shown = [...shared.all];
+  if (option !== undefined) {
+    const [first] = values;
+    if (word(option) === "type" && first !== undefined && values.length === 1) {
+      const type = clientTypeNamed(first);
+      if (typeof type !== "string") return type;
+      shown = shown.filter((client) => clientTypeOf(client) === type);
+    } else if (word(option) === "id" && first !== undefined) {
+      const ids = new Set<number>();
+      for (const value of values) {
+        const id = parseInt64(value);
+        if (id === undefined) return err("Invalid client ID");
+        ids.add(Number(id));
+      }
+      shown = shown.filter(({ id }) => ids.has(id));
+    } else {
+      return SYNTAX_ERROR;
+    }
+  }
+  return verbatim(shown.map((client) => `${describe(client, shared)}\n`).join(""));
+}
+
+function setInfo(args: readonly Uint8Array[], client: Client): Reply {
+  const attribute = word(args[0] as Uint8Array);
+  if (attribute !== "lib-name" && attribute !== "lib-ver") {
+    return err(`Unrecognized option '${utf8(args[0] as Uint8Array).slice(0, 64)}'`);
+  }
+  const value = nameFrom(args[1] as Uint8Array);
+  if (value === undefined) return err(`${attribute} cannot contain spaces, newlines or special characters.`);
+  if (attribute === "lib-name") client.libraryName = value;
+  else client.libraryVersion = value;
+  return OK;
+}
+
+/** The old form has one argument, an address. The new form has pairs of an option and its value. */
+function kill(args: readonly Uint8Array[], client: Client, shared: SharedState): Reply {
+  const old = args.length === 1;
+  const chosen = old
+    ? [...shared.all].filter(({ socket }) => socket.remoteAddress === latin1(args[0] as Uint8Array))
+    : clientsMatching(args, client, shared);
+  if (!Array.isArray(chosen)) return chosen;
+  if (old && chosen.length === 0) return err("No such client");
+  for (const each of chosen) {
+    // A client that kills itself gets the reply first.
+    if (each === client) each.finish();
+    else each.kill();
+  }
+  return old ? OK : integer(chosen.length);
+}
+
+function pause([time, mode, ...rest]: readonly Uint8Array[], shared: SharedState): Reply {
+  if (rest.length > 0) return wrongForm("CLIENT", "pause");
+  const kind = mode === undefined ? "all" : word(mode);
+  if (kind !== "all" && kind !== "write") return err("CLIENT PAUSE mode must be WRITE or ALL");
+  const forMs = parseTimeoutMs(time as Uint8Array);
+  if (typeof forMs !== "number") return forMs;
+  if (forMs > CLIENT_PAUSE_MS_MAX) return err(`timeout is out of range: at most ${CLIENT_PAUSE_MS_MAX} ms`);
+  shared.pause.begin(kind === "all" ? PauseMode.all : PauseMode.writes, shared.nowMs + forMs);
+  return OK;
+}
+
+function reply([mode]: readonly Uint8Array[], { replies }: Client): Reply {
+  switch (word(mode as Uint8Array)) {
+    case "on":
+      replies.silence(0);
+      return OK;
+    case "off":
+      replies.silence(Number.POSITIVE_INFINITY);
+      return OK;
+    case "skip":
+      // Skip the reply to this command and to the next.
+      if (!replies.isSilent) replies.silence(2);
+      return OK;
+    default:
+      return SYNTAX_ERROR;
+  }
+}
+
+function unblock([given, reason, ...rest]: readonly Uint8Array[], { all }: SharedState): Reply {
+  if (rest.length > 0) return wrongForm("CLIENT", "unblock");
+  if (reason !== undefined && !/^(timeout|error)$/.test(word(reason))) {
+    return err("CLIENT UNBLOCK reason should be TIMEOUT or ERROR");
+  }
+  const id = parseInt64(given as Uint8Array);
+  if (id === undefined) return NOT_AN_INTEGER;
+  const waiting = [...all].find((client) => client.id === Number(id))?.blockedBy;
+  if (waiting === undefined) return ZERO;
+  waiting.unblock?.(reason !== undefined && word(reason) === "error" ? UNBLOCKED : undefined);
+  return ONE;
+}
+
+const onOff = ([mode]: readonly Uint8Array[]): Reply =>
+  /^(on|off)$/.test(word(mode as Uint8Array)) ? OK : SYNTAX_ERROR;
+
+/** The options of CLIENT TRACKING that have no value. They are accepted with OFF, which has no effect. */
+const isTrackingOption = (arg: Uint8Array): boolean => /^(bcast|optin|optout|noloop)$/.test(word(arg));
+
+function tracking([given, ...options]: readonly Uint8Array[]): Reply {
+  const mode = word(given as Uint8Array);
+  if (mode === "on") return NO_TRACKING;
+  return mode === "off" && options.every(isTrackingOption) ? OK : SYNTAX_ERROR;
+}
+
+export const clientHandlers = (shared: SharedState): NodeHandlers<Client> => ({
+  "client|caching": () =>
+    err("CLIENT CACHING can be called only when the client is in tracking mode with OPTIN or OPTOUT mode enabled"),
+  "client|getname": (_, { name }) => (name === "" ? NIL : bulkText(name)),
+  "client|getredir": () => integer(-1),
+  "client|id": (_, { id }) => integer(id),
+  "client|info": (_, client) => verbatim(`${describe(client, shared)}\n`),
+  "client|kill": (args, client) => kill(args, client, shared),
+  "client|list": (args) => list(args, shared),
+  "client|no-evict": onOff,
+  "client|no-touch": onOff,
+  "client|pause": (args) => pause(args, shared),
+  "client|reply": reply,
+  "client|setinfo": setInfo,
+  "client|setname"([given], client) {
+    const name = nameFrom(given as Uint8Array);
+    if (name === undefined) return NAME_CHARACTERS;
+    client.name = name;
+    return OK;
+  },
+  "client|tracking": tracking,
+  "client|trackinginfo": () => ({
+    type: "map",
+    entries: [
+      [bulkText("flags"), { type: "set", items: [bulkText("off")] }],
+      [bulkText("redirect"), integer(-1)],
+      [bulkText("prefixes"), { type: "array", items: [] }],
+    ],
+  }),
+  "client|unblock": (args) => unblock(args, shared),
+  "client|unpause"() {
+    shared.unpause();
+    return OK;
+  },
+});

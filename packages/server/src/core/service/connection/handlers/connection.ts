@@ -1,0 +1,71 @@
+import { EMPTY_BYTES, utf8Bytes } from "../../../base/index.ts";
+import { err, type NodeHandlers, OK, type Reply } from "../../../execution/commands/index.ts";
+import { parseDatabase } from "../refusals/index.ts";
+import type { Client, SharedState } from "../state/index.ts";
+import { wait, waitaof } from "./wait.ts";
+
+const PONG: Reply = { type: "simple", text: "PONG" };
+/** A subscribed RESP2 client expects every reply to be an array, like a message. */
+const PONG_LISTENING: Reply = { type: "bulk", bytes: utf8Bytes("pong") };
+const RESET: Reply = { type: "simple", text: "RESET" };
+
+function select([arg]: readonly Uint8Array[], client: Client): Reply {
+  const database = parseDatabase(arg as Uint8Array);
+  client.selectFailed = typeof database !== "number";
+  if (typeof database !== "number") return database;
+  client.database = database;
+  return OK;
+}
+
+function reset(client: Client, { access, pubsub, monitors }: SharedState): Reply {
+  client.user = access.initial;
+  client.resp = 2;
+  client.name = "";
+  client.stale = false;
+  client.redirect = client.isOnClusterPort;
+  client.selectFailed = false;
+  client.database = 0;
+  client.replies.silence(0);
+  client.transaction?.end();
+  if (client.subscriber !== undefined) pubsub.end(client.subscriber);
+  monitors.remove(client);
+  client.monitors = false;
+  return RESET;
+}
+
+export const connectionHandlers = (shared: SharedState): NodeHandlers<Client> => ({
+  asking: () => OK,
+  echo: ([text]) => ({ type: "bulk", bytes: text as Uint8Array }),
+  monitor(_, client) {
+    client.monitors = true;
+    shared.monitors.add(client);
+    return OK;
+  },
+  ping(args, { subscriber }) {
+    if (args.length > 1) return err("wrong number of arguments for 'ping' command");
+    if (subscriber?.restricted === true) {
+      return { type: "array", items: [PONG_LISTENING, { type: "bulk", bytes: args[0] ?? EMPTY_BYTES }] };
+    }
+    return args[0] === undefined ? PONG : { type: "bulk", bytes: args[0] };
+  },
+  quit(_, client) {
+    client.finish();
+    return OK;
+  },
+  readonly(_, client) {
+    client.stale = true;
+    return OK;
+  },
+  readwrite(_, client) {
+    client.stale = false;
+    return OK;
+  },
+  reset: (_, client) => reset(client, shared),
+  select,
+  "sherd.forward"(_, client) {
+    client.redirect = false;
+    return OK;
+  },
+  wait: (args, client) => wait(args, client, shared),
+  waitaof: (args, client) => waitaof(args, client, shared),
+});

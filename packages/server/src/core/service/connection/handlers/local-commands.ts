@@ -1,0 +1,93 @@
+import { assert } from "../../../base/index.ts";
+import {
+  allCommands,
+  type CommandSpec,
+  findSubcommand,
+  isDivisible,
+  type NodeHandler,
+  type NodeHandlers,
+  type Reply,
+} from "../../../execution/commands/index.ts";
+import { adminHandlers, type ClientStatisticsSource } from "../../admin/index.ts";
+import { pubsubHandlers } from "../../pubsub/index.ts";
+import { subcommandOrArityError } from "../refusals/index.ts";
+import { DeferredReply } from "../requests/index.ts";
+import type { Client, SharedState } from "../state/index.ts";
+import { authHandlers } from "./auth.ts";
+import { clientHandlers } from "./client.ts";
+import { connectionHandlers } from "./connection.ts";
+import { clusterCheckHandlers } from "./redis-cli-cluster-check.ts";
+
+/** Executes and times local commands: all commands without an opcode, multi-shard commands and blocking commands. */
+export class LocalCommands {
+  readonly #shared: SharedState;
+  readonly #handlers: ReadonlyMap<CommandSpec, NodeHandler<Client>>;
+
+  constructor(shared: SharedState, clients: ClientStatisticsSource) {
+    const { node, facts, access, settings, slow, sinceReset, pubsub } = shared;
+    const admin = adminHandlers({ node, facts, access, settings, slow, sinceReset, pubsub, clients });
+    const keyspace = shared.dispatcher.handlers;
+    this.#shared = shared;
+    this.#handlers = bySpec({
+      ...connectionHandlers(shared),
+      ...clientHandlers(shared),
+      ...authHandlers(shared),
+      ...pubsubHandlers(pubsub, node),
+      ...admin,
+      ...keyspace,
+      ...clusterCheckHandlers(admin, keyspace),
+    });
+  }
+
+  /** Executes a local command. */
+  execute(spec: CommandSpec, args: readonly Uint8Array[], client: Client): Reply | DeferredReply {
+    const name = args[0];
+    const inside = spec.subcommands === undefined || name === undefined ? undefined : findSubcommand(spec, name);
+    const named = inside ?? spec;
+    const refusal = subcommandOrArityError(spec, args);
+    if (refusal === undefined) return this.#timed(named, named === spec ? args : args.slice(1), client);
+    return this.#shared.countRejected(named, refusal);
+  }
+
+  /** Commands with the `fast` flag, such as PING, are counted without reading the clock. */
+  #timed(spec: CommandSpec, args: readonly Uint8Array[], client: Client): Reply | DeferredReply {
+    const { timer } = this.#shared;
+    // `CommandIntake` recorded the container command, but CLIENT LIST shows the subcommand.
+    client.lastCommand = spec;
+    const fromUs = spec.flags.includes("fast") ? undefined : timer.nowUs();
+    const result = (this.#handlers.get(spec) as NodeHandler<Client>)(args, client);
+    const command = { spec, args, owner: client };
+    if ("type" in result) {
+      timer.completedLocally(command, result, fromUs === undefined ? 0 : timer.sinceUs(fromUs));
+      return result;
+    }
+    if (result.reply === undefined) return new DeferredReply(result, command, fromUs ?? timer.nowUs());
+    timer.countLocal(spec, result.reply);
+    return result.reply;
+  }
+}
+
+/** Indexes the handlers by spec, and asserts that every local command in the command table has one. */
+function bySpec(byName: NodeHandlers<Client>): Map<CommandSpec, NodeHandler<Client>> {
+  const found = new Map<CommandSpec, NodeHandler<Client>>();
+  for (const container of allCommands) {
+    for (const spec of [container, ...(container.subcommands ?? [])]) {
+      if (spec.opcode !== 0 && !isDivisible(spec) && spec.blocks === undefined) continue;
+      if (spec.family === "transactions" || spec.family === "sessions") continue;
+      const handler = byName[spec.name] ?? (spec.name.endsWith("|help") ? () => help(container) : undefined);
+      assert(handler !== undefined || spec.subcommands !== undefined, `${spec.name} has a handler`);
+      if (handler !== undefined) found.set(spec, handler);
+    }
+  }
+  return found;
+}
+
+const simple = (text: string): Reply => ({ type: "simple", text });
+
+function help(container: CommandSpec): Reply {
+  const lines = [`${container.name.toUpperCase()} <subcommand> [<arg> ...]. Subcommands are:`];
+  for (const spec of container.subcommands ?? []) {
+    lines.push(spec.syntax.slice(container.name.length + 1), `    ${spec.summary}`);
+  }
+  return { type: "array", items: lines.map(simple) };
+}

@@ -1,0 +1,80 @@
+import { latin1 } from "../../../base/index.ts";
+import {
+  AsyncReply,
+  array,
+  err,
+  integer,
+  NOT_AN_INTEGER,
+  parseInt64,
+  parseTimeoutMs,
+  type Reply,
+} from "../../../execution/commands/index.ts";
+import type { NodeApi } from "../../../node/index.ts";
+import type { Client, ReplicaWait, SharedState, WaitCondition, WaitDone } from "../state/index.ts";
+
+/** The longest time that WAIT blocks. */
+export const WAIT_MS_MAX = 60_000;
+
+/** Parses the timeout. In Redis 0 means no timeout. Here it means WAIT_MS_MAX. */
+function timeOf(arg: Uint8Array): number | Reply {
+  const ms = parseTimeoutMs(arg);
+  if (typeof ms !== "number") return ms;
+  return ms === 0 ? WAIT_MS_MAX : Math.min(ms, WAIT_MS_MAX);
+}
+
+/** The reply for a connection that has written nothing: the smallest number of reachable followers in any shard. */
+function reachableReplicas(node: NodeApi): number {
+  const counts = node.map.shards.map(
+    ({ replicas, group }) =>
+      replicas.filter((replica) => node.isUp(replica.node) && replica.node !== node.leaderOf(group)?.node).length,
+  );
+  return counts.length === 0 ? 0 : Math.min(...counts);
+}
+
+function waitFor(
+  { order }: Client,
+  { node, waits }: SharedState,
+  wanted: WaitCondition,
+  forMs: number,
+  replyOf: (...known: Parameters<WaitDone>) => Reply,
+): Reply | AsyncReply {
+  const { written } = order;
+  if (written.length === 0) return replyOf(reachableReplicas(node), true);
+  let started: ReplicaWait | undefined;
+  const end = (): void => {
+    if (started !== undefined) waits.end(started);
+  };
+  const later = new AsyncReply(end, (reply) => {
+    if (reply === undefined) started?.completeIfDue(Number.POSITIVE_INFINITY);
+    else later.complete(reply);
+    end();
+  });
+  started = waits.begin(written, wanted, forMs, (...known) => later.complete(replyOf(...known)));
+  return later;
+}
+
+export function wait(args: readonly Uint8Array[], client: Client, shared: SharedState): Reply | AsyncReply {
+  const [replicas, time] = args as [Uint8Array, Uint8Array];
+  const wanted = parseInt64(replicas);
+  if (wanted === undefined) return NOT_AN_INTEGER;
+  const forMs = timeOf(time);
+  if (typeof forMs !== "number") return forMs;
+  return waitFor(client, shared, { replicas: Number(wanted), leaders: false }, forMs, integer);
+}
+
+/**
+ * The "local" disk is the leader's. An acknowledged write is on the disks of a majority, which may not include the
+ * leader.
+ */
+export function waitaof(args: readonly Uint8Array[], client: Client, shared: SharedState): Reply | AsyncReply {
+  const [local, replicas, time] = args as [Uint8Array, Uint8Array, Uint8Array];
+  if (!/^[01]$/.test(latin1(local))) return err("value is out of range, must be between 0 and 1");
+  const wanted = parseInt64(replicas);
+  if (wanted === undefined || wanted < 0n) return err("value is out of range, must be positive");
+  const forMs = timeOf(time);
+  if (typeof forMs !== "number") return forMs;
+  const both: WaitCondition = { replicas: Number(wanted), leaders: latin1(local) === "1" };
+  return waitFor(client, shared, both, forMs, (count, leadersHold) =>
+    array([integer(leadersHold ? 1 : 0), integer(count)]),
+  );
+}

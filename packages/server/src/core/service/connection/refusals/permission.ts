@@ -1,0 +1,111 @@
+import { AUTH_FAILURES_MAX, latin1, latin1Bytes, utf8 } from "../../../base/index.ts";
+import { denialOf, denialText, isAlwaysAllowed, type User } from "../../../execution/acl/index.ts";
+import { type CommandSpec, type ErrorReply, errorReply, findSubcommand } from "../../../execution/commands/index.ts";
+import type { Subscriber } from "../../pubsub/index.ts";
+import type { InFlightRequest } from "../requests/index.ts";
+import type { Client, SharedState } from "../state/index.ts";
+
+const NOT_AUTHENTICATED = errorReply("NOAUTH", "Authentication required.");
+const WRONG_PASSWORD = errorReply("WRONGPASS", "invalid username-password pair or user is disabled.");
+export const LOADING: ErrorReply = errorReply(
+  "LOADING",
+  "the node has not loaded the ACL users since it started, so it cannot check this client. Try again, or use another node",
+);
+/** Builds the reply for an EXEC that is itself rejected. The transaction is discarded, whatever the reason. */
+export const discardedBecauseOf = ({ kind, text }: ErrorReply): ErrorReply =>
+  errorReply("EXECABORT", `Transaction discarded because of: ${kind === "ERR" ? "" : `${kind} `}${text}`);
+export const RULES_CHANGED: ErrorReply = discardedBecauseOf(
+  errorReply("NOPERM", "ACLs rules changed between the moment the transaction was accumulated and the EXEC call"),
+);
+const SCRIPT_RULES_CHANGED = errorReply("NOPERM", "ACLs rules changed before the script started. Send it again");
+/** The reply to EXEC if MULTI arrived before the node had loaded the ACL users. */
+export const MULTI_WHILE_LOADING: ErrorReply = discardedBecauseOf(
+  errorReply("LOADING", "the node had not loaded the ACL users when MULTI arrived. Try again"),
+);
+const FRAMES_TRANSACTION: ReadonlySet<string> = new Set(["multi", "exec", "discard"]);
+
+/** Returns an error if the client may not run the command. An ACL denial also aborts the client's transaction. */
+export function refusalOf(
+  client: Client,
+  shared: SharedState,
+  spec: CommandSpec | undefined,
+  args: readonly Uint8Array[],
+): ErrorReply | undefined {
+  const { user } = client;
+  if (user === undefined) {
+    if (spec !== undefined && isAlwaysAllowed(spec)) return undefined;
+    if (!shared.access.mayBeOpen) return NOT_AUTHENTICATED;
+    // If MULTI were rejected and the users then finished loading, the transaction's commands would run one by one.
+    if (spec !== undefined && FRAMES_TRANSACTION.has(spec.name)) return undefined;
+    client.transaction?.abort();
+    return LOADING;
+  }
+  const [first] = args;
+  const named = spec?.subcommands === undefined || first === undefined ? spec : findSubcommand(spec, first);
+  // An unknown command gets its own error later.
+  if (named === undefined) return undefined;
+  const denial = denialOf(user, named, args);
+  if (denial === undefined) return undefined;
+  const context = client.transaction?.abort() === true ? "multi" : "toplevel";
+  logDenial(client, shared, { ...denial, context, userName: user.name });
+  return errorReply("NOPERM", denialText(user, denial, false));
+}
+
+/** Returns an error if the client may no longer run a request that was built earlier. */
+export function requestRefusalOf(
+  request: InFlightRequest,
+  client: Client,
+  shared: SharedState,
+): ErrorReply | undefined {
+  // A transaction's commands were checked when they were queued, against rules that may have changed since.
+  const { checkedFor } = request;
+  if (checkedFor !== undefined) {
+    if (checkedFor === client.user) return undefined;
+    return request.spec.commandsIn === undefined ? SCRIPT_RULES_CHANGED : RULES_CHANGED;
+  }
+  return refusalOf(client, shared, request.sent, request.args);
+}
+
+/** Whether the user's rules still allow all of the subscriptions. If not, the connection is closed, as in Redis. */
+export function allowsSubscriptions({ channels }: User, { names }: Subscriber): boolean {
+  if (channels === undefined) return true;
+  const byName = (name: string): boolean => channels.some(({ glob }) => glob.matches(name));
+  return (
+    [...names.channel].every(byName) &&
+    [...names.shardChannel].every(byName) &&
+    [...names.pattern].every((pattern) => channels.some(({ text }) => text === pattern))
+  );
+}
+
+/**
+ * Returns the user with this name and password. The caller assigns that user to the client. After AUTH_FAILURES_MAX
+ * failures the connection is closed, to slow down password guessing.
+ */
+export function authenticate(
+  client: Client,
+  shared: SharedState,
+  name: Uint8Array,
+  password: Uint8Array,
+): User | ErrorReply {
+  const user = shared.access.authenticate(name, password);
+  if (user !== undefined) return user;
+  client.authFailures += 1;
+  if (client.authFailures >= AUTH_FAILURES_MAX) client.finish();
+  // The node's copy of the users may be outdated, so the password is not reported as wrong.
+  if (!shared.access.current) return LOADING;
+  const userName = latin1(name.subarray(0, NAME_SHOWN_BYTES_MAX));
+  logDenial(client, shared, { reason: "auth", context: "toplevel", object: "AUTH", userName });
+  const address = client.socket.remoteAddress.replace(/:\d+$/, "");
+  const fields = { address, user: utf8(latin1Bytes(userName)) };
+  shared.node.warnRateLimited(`auth ${address}`, "a client offered a wrong password", fields);
+  return WRONG_PASSWORD;
+}
+
+const NAME_SHOWN_BYTES_MAX = 64;
+
+type Refused = Omit<Parameters<SharedState["access"]["log"]["add"]>[0], "client">;
+
+function logDenial({ id, socket, name }: Client, shared: SharedState, refused: Refused): void {
+  const client = `id=${id} addr=${socket.remoteAddress} laddr=${socket.localAddress} name=${name}`;
+  shared.access.log.add({ ...refused, client }, shared.facts.wallMs());
+}

@@ -1,0 +1,64 @@
+import {
+  arityFits,
+  type CommandSpec,
+  type ErrorReply,
+  err,
+  errorReply,
+  findSubcommand,
+  unknownCommand,
+  unknownSubcommand,
+  word,
+  wrongArity,
+} from "../../../execution/commands/index.ts";
+import { missingFor } from "./missing-types.ts";
+
+const NO_FUNCTIONS = "There are no functions: EVAL and EVALSHA run the same code as scripts.";
+const SAVED = "Nothing has to be saved: every acknowledged write is already on the disks of a majority of replicas.";
+const LEADERS =
+  "Leaders are elected automatically. To add a node, start it with --join; to remove one, run `sherd cluster remove`.";
+
+/**
+ * Redis commands that operators and their scripts send, with advice on what to do instead. They are not in the command
+ * table.
+ */
+const REFUSED: ReadonlyMap<string, ErrorReply> = new Map([
+  ["replicaof", err(`REPLICAOF not allowed in cluster mode. ${LEADERS}`)],
+  ["slaveof", err(`SLAVEOF not allowed in cluster mode. ${LEADERS}`)],
+  ["failover", err(`FAILOVER not allowed in cluster mode. ${LEADERS}`)],
+  ["save", err(`SAVE writes no file here. ${SAVED}`)],
+  ["bgsave", err(`BGSAVE writes no file here. ${SAVED}`)],
+  [
+    "bgrewriteaof",
+    err(`BGREWRITEAOF has nothing to rewrite: the write-ahead log is truncated automatically. ${SAVED}`),
+  ],
+  ["shutdown", err("SHUTDOWN does not stop a node: send SIGTERM to its process.")],
+  ["psync", err("PSYNC is not supported: nodes replicate with Raft, on a separate port.")],
+  ["sync", err("SYNC is not supported: nodes replicate with Raft, on a separate port.")],
+]);
+/** Clients look for `unknown command` to detect that functions or a data type are missing, and then fall back. */
+const FUNCTIONS: ReadonlySet<string> = new Set(["fcall", "fcall_ro"]);
+
+/** Returns the error for a command that is not in the command table. */
+export function unknownCommandError(name: Uint8Array, args: readonly Uint8Array[]): ErrorReply {
+  const known = REFUSED.get(word(name));
+  if (known !== undefined) return known;
+  const unknown = unknownCommand(name, args);
+  const missing = FUNCTIONS.has(word(name)) ? NO_FUNCTIONS : missingFor(name);
+  return missing === undefined ? unknown : errorReply(unknown.kind, `${unknown.text}. ${missing}`);
+}
+
+/** Advice that is appended to the error for an unknown subcommand, because operators' scripts send such subcommands. */
+const NOT_BY_COMMAND: ReadonlyMap<string, string> = new Map([["cluster", `${LEADERS} Slots stay in their shards.`]]);
+
+/** Returns an error if the subcommand does not exist or the number of arguments is wrong. */
+export function subcommandOrArityError(spec: CommandSpec, args: readonly Uint8Array[]): ErrorReply | undefined {
+  const name = args[0];
+  const named = spec.subcommands === undefined || name === undefined ? spec : findSubcommand(spec, name);
+  if (named === undefined) {
+    const unknown = unknownSubcommand(spec.name, name as Uint8Array);
+    const hint = NOT_BY_COMMAND.get(spec.name);
+    return hint === undefined ? unknown : err(`${unknown.text} ${hint}`);
+  }
+  const misfit = [spec, named].find((each) => !arityFits(each, args.length));
+  return misfit && wrongArity(misfit.name);
+}

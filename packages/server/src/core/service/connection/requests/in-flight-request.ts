@@ -1,0 +1,146 @@
+import { assert, type GroupId, type Slot } from "../../../base/index.ts";
+import type { User } from "../../../execution/acl/index.ts";
+import { type CommandSpec, type Reply, replyBytes } from "../../../execution/commands/index.ts";
+import type { CommandOrigin } from "../../../execution/state-machine/index.ts";
+import type { CostedRequest } from "../../dispatch/index.ts";
+import { type CommandStatistics, recordReply, type Sender, type TimedRequest } from "../../statistics/index.ts";
+
+/** An entry in a connection's reply queue, which is a linked list. */
+export class ReplyEntry {
+  reply: Reply | undefined;
+  next: ReplyEntry | undefined;
+
+  constructor(reply: Reply | undefined) {
+    this.reply = reply;
+    this.next = undefined;
+  }
+}
+
+/** The client that sent a request, and that is notified of its outcome. */
+export interface RequestOwner extends Sender {
+  readonly id: number;
+  /** The client has disconnected. */
+  readonly closed: boolean;
+  /** The client gets MOVED instead of having its commands forwarded. */
+  readonly redirect: boolean;
+  /** Any replica may serve the client's reads. */
+  readonly stale: boolean;
+  onCompleted(request: InFlightRequest): void;
+  /** The node is retrying this read. */
+  onRetried(request: InFlightRequest): void;
+  /** No buffer had room for this read's reply, which is `bytes` long. */
+  onPostponed(request: InFlightRequest, bytes: number): void;
+}
+
+/** A command in flight to a shard. The object is also its own entry in the reply queue, which saves an allocation. */
+export class InFlightRequest extends ReplyEntry implements CostedRequest, TimedRequest {
+  readonly spec: CommandSpec;
+  readonly args: readonly Uint8Array[];
+  readonly slot: Slot;
+  readonly redirect: boolean;
+  readonly stale: boolean;
+  readonly group: GroupId;
+  readonly write: boolean;
+  /** The session and sequence number of a write that the client may safely resend. */
+  origin: CommandOrigin | undefined = undefined;
+  /** The arrival time, on the clock of `CommandTimer`. */
+  readonly arrivedUs: number;
+  /** The estimated cost of an expensive write: see `NodeApi.costOf`. */
+  cost = 0;
+  /** The command has been counted in the statistics, or will be at the end of this event-loop iteration. */
+  counted = false;
+  /**
+   * An earlier read of the shard is being retried and may see a newer state, so this read must be repeated after it.
+   */
+  overtaken = false;
+  /** The size of the reply that was dropped. It is defined while the read waits to be repeated. */
+  droppedBytes: number | undefined;
+  /** See `Request.traced`. */
+  traced = false;
+  readonly owner: RequestOwner;
+
+  constructor(
+    owner: RequestOwner,
+    spec: CommandSpec,
+    args: readonly Uint8Array[],
+    slot: Slot,
+    group: GroupId,
+    write: boolean,
+    arrivedUs: number,
+  ) {
+    super(undefined);
+    this.spec = spec;
+    this.args = args;
+    this.slot = slot;
+    this.redirect = owner.redirect;
+    this.stale = owner.stale;
+    this.group = group;
+    this.write = write;
+    this.arrivedUs = arrivedUs;
+    this.droppedBytes = undefined;
+    this.owner = owner;
+  }
+
+  get client(): number {
+    return this.owner.id;
+  }
+
+  get unwanted(): boolean {
+    return this.owner.closed || this.overtaken;
+  }
+
+  /** Whether the request is a script or an EXEC, which may call other commands, including PUBLISH. */
+  get mayRunScripts(): boolean {
+    return this.spec.hidesKeys === true || this.spec.commandsIn !== undefined;
+  }
+
+  /** The command that the client sent, which is the one that ACL rules refer to. */
+  get sent(): CommandSpec {
+    return this.spec;
+  }
+
+  /** For a script or transaction, the user whose ACL rules were applied when the request was built. */
+  get checkedFor(): User | undefined {
+    return undefined;
+  }
+
+  /** Discards the reply of a read. The request stays in the queue, to be repeated. */
+  drop(): void {
+    assert(!this.write && this.reply !== undefined, "only a read can be repeated");
+    this.droppedBytes = replyBytes(this.reply);
+    this.reply = undefined;
+  }
+
+  /**
+   * Records that a read produced no reply because its `bytes` could not be buffered. The request stays in the queue.
+   */
+  markPostponed(bytes: number): void {
+    assert(!this.write && this.reply === undefined, "only a read without a reply can be postponed");
+    this.droppedBytes = bytes;
+  }
+
+  /** Records the reply in the command statistics. */
+  count(statistics: CommandStatistics, durationUs: number): void {
+    recordReply(statistics, this.spec, this.reply as Reply, durationUs);
+  }
+
+  /** Must be called before the read is repeated. */
+  resume(): void {
+    this.droppedBytes = undefined;
+    this.overtaken = false;
+  }
+
+  retried(): void {
+    this.owner.onRetried(this);
+  }
+
+  postpone(bytes: number): void {
+    this.owner.onPostponed(this, bytes);
+  }
+
+  complete(reply: Reply): void {
+    assert(this.reply === undefined, "a request is completed once");
+    this.reply = reply;
+    this.owner.onCompleted(this);
+  }
+}

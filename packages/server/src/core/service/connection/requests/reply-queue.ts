@@ -1,0 +1,264 @@
+import { assert, CONNECTION_OUTPUT_BYTES_MAX } from "../../../base/index.ts";
+import { type Reply, replyBytes } from "../../../execution/commands/index.ts";
+import { ReplyWriter } from "../../../execution/resp/index.ts";
+import type { PushedMessage } from "../../pubsub/index.ts";
+import type { ClientSocket } from "./client-socket.ts";
+import { DeferredReply } from "./deferred-reply.ts";
+import { InFlightRequest, ReplyEntry } from "./in-flight-request.ts";
+import type { ShardOrder } from "./shard-order.ts";
+
+const MIB = 1024 * 1024;
+/** While a client has more bytes of unread replies than this, its connection starts no commands. */
+export const CONNECTION_OUTPUT_BYTES_PAUSE: number = 1 * MIB;
+
+/**
+ * Puts one connection's replies into the order of its commands. The queue has an entry for each command that is in
+ * flight or whose reply waits for an earlier one. Replies that are next in order are encoded into `out`.
+ *
+ * Reads of one shard run concurrently. If the node has to retry one, the later reads are repeated after it. A read's
+ * reply that is too large to buffer for a slow client is dropped, and the read is repeated when there is space.
+ */
+export class ReplyQueue {
+  readonly out: ReplyWriter = new ReplyWriter();
+  /** The number of entries in the queue. */
+  length = 0;
+  /** The size of the replies that wait for earlier ones. */
+  waitingBytes = 0;
+  /** The number of reads to repeat, because they were overtaken or their replies were too large to buffer. */
+  readsToRepeat = 0;
+  /** The client has too much unread output. No command starts until the client has read it. */
+  isBackedUp = false;
+  /** The entries whose replies have not been written, oldest first. */
+  #first: ReplyEntry | undefined;
+  #last: ReplyEntry | undefined;
+  /** The bytes that the kernel had not accepted at the last flush. */
+  #pendingBytes = 0;
+  /** The number of replies that CLIENT REPLY still suppresses. */
+  #silent = 0;
+  /**
+   * Pub/sub messages wait until this entry is written. It is the latest command that may publish, or the latest waiting
+   * message.
+   */
+  #messagesAfter: ReplyEntry | undefined;
+  /** The messages that the running command has published to its own client. */
+  readonly #ownMessages: Reply[] = [];
+  readonly #socket: ClientSocket;
+  readonly #send: (bytes: Uint8Array) => boolean;
+  readonly #order: ShardOrder;
+
+  constructor(socket: ClientSocket, order: ShardOrder) {
+    this.#socket = socket;
+    this.#send = (bytes) => socket.write(bytes);
+    this.#order = order;
+  }
+
+  get empty(): boolean {
+    return this.#first === undefined;
+  }
+
+  /** Whether CLIENT REPLY OFF is in effect. */
+  get isSilent(): boolean {
+    return this.#silent === Number.POSITIVE_INFINITY;
+  }
+
+  silence(replies: number): void {
+    this.#silent = replies;
+  }
+
+  enqueue(place: ReplyEntry): void {
+    if (this.#last === undefined) this.#first = place;
+    else this.#last.next = place;
+    this.#last = place;
+    this.length += 1;
+  }
+
+  /** Adds a reply that is already known, after the replies of all earlier commands. */
+  add(reply: Reply): void {
+    if (this.#first === undefined) this.#write(reply);
+    else this.#wait(reply);
+  }
+
+  /** Marks a command that may publish. As in Valkey, its client gets the reply before the message. */
+  holdMessagesAfter(place: ReplyEntry): void {
+    this.#messagesAfter = place;
+  }
+
+  /**
+   * Sends a pub/sub message, and returns false if the message has to wait. In RESP3, a message overtakes the replies of
+   * commands that cannot have published it.
+   */
+  push(message: PushedMessage): boolean {
+    // In RESP2, an EXEC that contains SUBSCRIBE may be in flight, and the client would mistake the message for its
+    // reply.
+    if (this.#messagesAfter !== undefined || (this.#first !== undefined && this.out.resp === 2)) {
+      this.#holdMessage(message.reply);
+      return false;
+    }
+    for (const bytes of message.bytes(this.out.resp)) this.out.encoded(bytes);
+    return true;
+  }
+
+  /** Keeps a message that the client's running command has published, until `endCommand`. */
+  pushOwn({ reply }: PushedMessage): void {
+    this.waitingBytes += replyBytes(reply);
+    this.#ownMessages.push(reply);
+  }
+
+  /** Releases the running command's own messages, now that its reply is written or queued. */
+  endCommand(): void {
+    if (this.#ownMessages.length === 0) return;
+    for (const reply of this.#ownMessages.splice(0)) {
+      this.waitingBytes -= replyBytes(reply);
+      // Nothing may be queued after a blocking command.
+      if (this.#first === undefined || this.#first instanceof DeferredReply) this.#write(reply);
+      else this.#holdMessage(reply);
+    }
+  }
+
+  #holdMessage(reply: Reply): void {
+    this.#wait(reply);
+    this.#messagesAfter = this.#last;
+  }
+
+  /**
+   * Drops the reply of a completed read if it was overtaken or is too large to buffer. Returns true if the read must be
+   * repeated.
+   */
+  dropIfNeeded(request: InFlightRequest): boolean {
+    if (request.overtaken) {
+      if (request.reply?.type !== "error") {
+        request.drop();
+        return true;
+      }
+      // An error shows no data, so it cannot be older than what the earlier read will see.
+      request.overtaken = false;
+      this.readsToRepeat -= 1;
+    } else if (this.#isTooLargeToBuffer(request)) {
+      this.#repeat(request);
+      request.drop();
+      return true;
+    }
+    return false;
+  }
+
+  /**
+   * No buffer had room for a read's reply of `bytes` bytes. The read is repeated when all earlier commands have their
+   * replies.
+   */
+  postpone(request: InFlightRequest, bytes: number): void {
+    if (!request.overtaken) this.#repeat(request);
+    request.markPostponed(bytes);
+  }
+
+  /**
+   * Writes a request's reply, and the later replies that were waiting for it. Returns false if this reply has to wait
+   * itself.
+   */
+  complete(request: InFlightRequest): boolean {
+    if (request !== this.#first) {
+      this.waitingBytes += replyBytes(request.reply as Reply);
+      return false;
+    }
+    let place: ReplyEntry | undefined = request;
+    while (place?.reply !== undefined) {
+      if (place !== request) this.waitingBytes -= replyBytes(place.reply);
+      this.#write(place.reply);
+      this.length -= 1;
+      if (place === this.#messagesAfter) this.#messagesAfter = undefined;
+      const written: ReplyEntry = place;
+      place = written.next;
+      // Unlink the entry. If it is in the garbage collector's old generation, it would keep all later entries alive.
+      written.next = undefined;
+    }
+    this.#first = place;
+    if (place === undefined) this.#last = undefined;
+    return true;
+  }
+
+  /**
+   * Marks the later reads of the same shard to be repeated after `request`, including those that already have replies.
+   */
+  overtake(request: InFlightRequest): void {
+    for (let place = request.next; place !== undefined; place = place.next) {
+      if (!(place instanceof InFlightRequest) || place.group !== request.group || place.overtaken) continue;
+      if (place.reply?.type === "error") continue;
+      assert(!place.write, "a write waits for the reads before it");
+      place.overtaken = true;
+      // A read whose reply was dropped for its size has been counted already.
+      if (place.droppedBytes === undefined) this.readsToRepeat += 1;
+      if (place.reply === undefined) continue;
+      this.waitingBytes -= replyBytes(place.reply);
+      this.#order.started(place);
+      place.drop();
+    }
+  }
+
+  /** Repeats the dropped reads at the head of the queue, as many as the output buffer can hold. */
+  repeatReads(execute: (request: InFlightRequest) => void): void {
+    let bytes = 0;
+    let place = this.#first;
+    while (place instanceof InFlightRequest && place.droppedBytes !== undefined) {
+      bytes += place.droppedBytes;
+      if (bytes > CONNECTION_OUTPUT_BYTES_MAX && place !== this.#first) return;
+      const { next } = place;
+      this.readsToRepeat -= 1;
+      place.resume();
+      execute(place);
+      place = next;
+    }
+  }
+
+  /** Removes the only entry. The caller then passes its reply to `add`. */
+  removeOnly(place: ReplyEntry): void {
+    assert(place === this.#first && place === this.#last, "no command starts after a deferred reply");
+    this.clear();
+  }
+
+  clear(): void {
+    this.#first = undefined;
+    this.#last = undefined;
+    this.#messagesAfter = undefined;
+    this.length = 0;
+  }
+
+  /** Gives the encoded replies to the socket, and returns their size in bytes. */
+  flush(): number {
+    const bytes = this.out.length;
+    if (bytes > 0) this.out.drain(this.#send);
+    this.#pendingBytes = this.#socket.pendingBytes;
+    this.isBackedUp = this.#pendingBytes > CONNECTION_OUTPUT_BYTES_PAUSE;
+    return bytes;
+  }
+
+  /** The socket's output buffer has drained. */
+  drained(): void {
+    this.#pendingBytes = 0;
+    this.isBackedUp = false;
+  }
+
+  #wait(reply: Reply): void {
+    this.waitingBytes += replyBytes(reply);
+    this.enqueue(new ReplyEntry(reply));
+  }
+
+  #repeat(request: InFlightRequest): void {
+    this.readsToRepeat += 1;
+    this.overtake(request);
+  }
+
+  #isTooLargeToBuffer(request: InFlightRequest): boolean {
+    if (request.write) return false;
+    // Replies that wait for the oldest one do not count against it, because they are sent together with it. The oldest
+    // reply is also kept, however large, unless the client is paused: the read would be repeated immediately.
+    const oldest = request === this.#first;
+    const held = this.out.length + this.#pendingBytes + (oldest ? 0 : this.waitingBytes);
+    if (held <= (oldest ? CONNECTION_OUTPUT_BYTES_PAUSE : 0)) return false;
+    return held + replyBytes(request.reply as Reply) > CONNECTION_OUTPUT_BYTES_MAX;
+  }
+
+  #write(reply: Reply): void {
+    // As in Redis, CLIENT REPLY does not suppress pub/sub messages or subscription confirmations.
+    if (this.#silent === 0 || reply.type === "push" || reply.type === "several") this.out.reply(reply);
+    else this.#silent -= 1;
+  }
+}

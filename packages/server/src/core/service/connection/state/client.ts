@@ -1,0 +1,204 @@
+import type { GroupId } from "../../../base/index.ts";
+import type { User } from "../../../execution/acl/index.ts";
+import type { AsyncReply, CommandSpec, Reply } from "../../../execution/commands/index.ts";
+import { type AuthState, type InputBudget, RequestParser, type RespVersion } from "../../../execution/resp/index.ts";
+import type { PubSubClient, PushedMessage, Subscriber } from "../../pubsub/index.ts";
+import {
+  type ClientSocket,
+  type InFlightRequest,
+  ReplyQueue,
+  type RequestOwner,
+  ShardOrder,
+} from "../requests/index.ts";
+import { type Backlogs, InputBacklog } from "./input-backlog.ts";
+
+/** A client's queued transaction and watched keys. */
+export interface HeldTransaction {
+  /** The number of commands queued since MULTI, or -1 outside a transaction. */
+  readonly queued: number;
+  /** The number of watched keys. */
+  readonly watched: number;
+  readonly heldBytes: number;
+  /** Discards the queued commands and the watched keys. */
+  end(): void;
+  /** Makes EXEC fail. Returns false outside a transaction. */
+  abort(): boolean;
+  /** Discards everything because the node needs the memory. EXEC then fails with an error that says so. */
+  evict(): void;
+}
+
+/** A client's memory use and queue lengths. */
+export interface ClientLoad {
+  /** The input that has not been processed yet. `spareBytes` is the unused capacity of its buffer. */
+  readonly bufferedBytes: number;
+  readonly spareBytes: number;
+  /** The number of commands queued since MULTI, or -1 outside a transaction. */
+  readonly queued: number;
+  /** The memory of the queued commands and the watched keys. */
+  readonly transactionBytes: number;
+  /** The number of watched keys. */
+  readonly watched: number;
+  /** The replies that have not been given to the socket yet. `outputCapacityBytes` is the size of their buffer. */
+  readonly outputBytes: number;
+  readonly outputCapacityBytes: number;
+  /** The replies that wait for earlier replies. */
+  readonly waitingBytes: number;
+  /** The number of commands whose replies have not been written. */
+  readonly pendingReplies: number;
+}
+
+/**
+ * The state of one client: its identity, settings, input and replies. Handlers, limits and ACL checks see only this
+ * class. The subclass `Connection` adds the behaviour.
+ */
+export abstract class Client implements RequestOwner, PubSubClient {
+  readonly id: number;
+  /** The client gets MOVED instead of having its commands forwarded, as cluster clients expect. */
+  redirect: boolean;
+  /** The client connected to the cluster port, where `redirect` is the default. */
+  readonly isOnClusterPort: boolean;
+  readonly socket: ClientSocket;
+  readonly openedMs: number;
+  /** These three are set by CLIENT SETNAME and CLIENT SETINFO. */
+  name = "";
+  libraryName = "";
+  libraryVersion = "";
+  /** The client sent READONLY, so any replica may serve its reads. */
+  stale = false;
+  /** The selected database. */
+  database = 0;
+  /** The client's last SELECT failed, so commands on keys are rejected (`refusals/database.ts`). */
+  selectFailed = false;
+  /** The number of failed authentication attempts. */
+  authFailures = 0;
+  /** The client sent MONITOR. */
+  monitors = false;
+  /** The monotonic time at which input last arrived. */
+  activeMs: number;
+  /** The numbers of bytes and commands received. */
+  inputBytes = 0;
+  commands = 0;
+  lastCommand: CommandSpec | undefined;
+  /**
+   * The deferred reply that the client waits for. It is cleared on completion, because a reply may be large and the
+   * client may then stay idle for a long time.
+   */
+  deferredReply: AsyncReply | undefined;
+  /** Undefined until the first subscription. */
+  subscriber: Subscriber | undefined;
+  /** Undefined until the first MULTI or WATCH. */
+  transaction: HeldTransaction | undefined;
+  /** The socket is closed. Commands in flight still execute, and their replies are discarded. */
+  closed = false;
+
+  readonly backlog: InputBacklog;
+  readonly parser: RequestParser;
+  readonly order: ShardOrder = new ShardOrder();
+  readonly replies: ReplyQueue;
+  #user: User | undefined;
+
+  constructor(
+    id: number,
+    socket: ClientSocket,
+    redirect: boolean,
+    { input, backlogs }: { readonly input: InputBudget; readonly backlogs: Backlogs<Client> },
+    access: AuthState & { readonly initial: User | undefined },
+    openedMs: number,
+    nowMs: number,
+  ) {
+    this.id = id;
+    this.socket = socket;
+    this.redirect = redirect;
+    this.isOnClusterPort = redirect;
+    this.openedMs = openedMs;
+    this.activeMs = nowMs;
+    this.backlog = new InputBacklog(this, backlogs);
+    this.parser = new RequestParser(input, access);
+    this.replies = new ReplyQueue(socket, this.order);
+    this.user = access.initial;
+  }
+
+  get resp(): RespVersion {
+    return this.replies.out.resp;
+  }
+
+  set resp(version: RespVersion) {
+    this.replies.out.resp = version;
+  }
+
+  /** Undefined until the client has authenticated. */
+  get user(): User | undefined {
+    return this.#user;
+  }
+
+  set user(user: User | undefined) {
+    this.#user = user;
+    this.parser.unauthenticated = user === undefined;
+  }
+
+  get isAuthenticated(): boolean {
+    return this.#user !== undefined;
+  }
+
+  /** The deferred reply of the client's blocking command, if any. CLIENT UNBLOCK can end it. */
+  get blockedBy(): AsyncReply | undefined {
+    return this.deferredReply?.unblock === undefined ? undefined : this.deferredReply;
+  }
+
+  wrote(group: GroupId): void {
+    this.order.wrote(group);
+  }
+
+  /** The bytes of replies and messages that the kernel has not accepted yet. */
+  get unsentBytes(): number {
+    return this.replies.out.length + this.replies.waitingBytes + this.socket.pendingBytes;
+  }
+
+  /** Whether the client is expected to be silent, because it uses MONITOR or has subscriptions. */
+  get isListening(): boolean {
+    return this.monitors || (this.subscriber !== undefined && this.subscriber.total > 0);
+  }
+
+  /** Whether input has arrived that has not been parsed into a complete command. */
+  get hasPartialInput(): boolean {
+    return !this.parser.empty || this.backlog.bytes > 0;
+  }
+
+  get load(): ClientLoad {
+    const { parser, transaction, replies } = this;
+    return {
+      bufferedBytes: parser.bufferedBytes + this.backlog.bytes,
+      spareBytes: parser.spareBytes,
+      queued: transaction?.queued ?? -1,
+      transactionBytes: transaction?.heldBytes ?? 0,
+      watched: transaction?.watched ?? 0,
+      outputBytes: replies.out.length,
+      outputCapacityBytes: replies.out.capacityBytes,
+      waitingBytes: replies.waitingBytes,
+      pendingReplies: replies.length,
+    };
+  }
+
+  /** Whether a command is in flight or held. */
+  abstract get busy(): boolean;
+  /** Schedules the client to process its input at the end of this event-loop iteration. */
+  abstract wake(): void;
+  /** Called at the end of an event-loop iteration for which the client was scheduled. */
+  abstract onIterationEnd(): void;
+  /** Sends a pub/sub message. */
+  abstract push(message: PushedMessage): void;
+  /** Sends output that is not the reply to a command, such as a MONITOR line. */
+  abstract sendUnsolicited(reply: Reply): void;
+  /** Accepts no further commands, and closes the connection once all replies are sent. */
+  abstract finish(): void;
+  /** Closes the connection immediately. Commands in flight still execute, and their replies are discarded. */
+  abstract kill(): void;
+  /**
+   * Revokes the client's access: no command starts and no read is repeated. The connection closes once the commands in
+   * flight have their replies.
+   */
+  abstract revokeAccess(): void;
+  abstract onCompleted(request: InFlightRequest): void;
+  abstract onRetried(request: InFlightRequest): void;
+  abstract onPostponed(request: InFlightRequest, bytes: number): void;
+}

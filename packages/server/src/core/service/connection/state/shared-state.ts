@@ -1,0 +1,129 @@
+import { INPUT_BYTES_MAX } from "../../../base/index.ts";
+import { Access } from "../../../execution/acl/index.ts";
+import type { CommandSpec, Reply } from "../../../execution/commands/index.ts";
+import type { InputBudget } from "../../../execution/resp/index.ts";
+import type { NodeApi } from "../../../node/index.ts";
+import { type ServerFacts, Settings } from "../../admin/index.ts";
+import { Dispatcher } from "../../dispatch/index.ts";
+import { PubSub } from "../../pubsub/index.ts";
+import { CommandStatistics, CommandTimer, ResetBaseline, SlowCommands } from "../../statistics/index.ts";
+import type { Client } from "./client.ts";
+import { ClientPause } from "./client-pause.ts";
+import { Backlogs } from "./input-backlog.ts";
+import { IntakeTimeSlice } from "./intake-time-slice.ts";
+import { Monitors } from "./monitors.ts";
+import { ReplicaWaits } from "./replica-waits.ts";
+
+/** Whether a local command may be expensive, as INFO, COMMAND and CLIENT LIST are. */
+export const isExpensive = ({ name, flags }: CommandSpec, pubsub: PubSub): boolean =>
+  !flags.includes("fast") || (name === "publish" && pubsub.publishIsSlow);
+
+/** The memory budget for the partial commands of all clients. */
+class SharedInput implements InputBudget {
+  takenBytes = 0;
+
+  reserve(bytes: number): boolean {
+    if (this.takenBytes + bytes > INPUT_BYTES_MAX) return false;
+    this.takenBytes += bytes;
+    return true;
+  }
+
+  release(bytes: number): void {
+    this.takenBytes -= bytes;
+  }
+}
+
+/** The state that all clients of a node share: the node, the ACL users, memory budgets and statistics. */
+export class SharedState {
+  readonly node: NodeApi;
+  readonly dispatcher: Dispatcher;
+  readonly facts: ServerFacts;
+  readonly access: Access;
+  readonly settings: Settings;
+  readonly pubsub: PubSub;
+  readonly input: SharedInput = new SharedInput();
+  readonly backlogs: Backlogs<Client>;
+  readonly statistics: CommandStatistics = new CommandStatistics();
+  readonly sinceReset: ResetBaseline = new ResetBaseline(this.statistics);
+  readonly slow: SlowCommands;
+  readonly timer: CommandTimer;
+  readonly monitors: Monitors = new Monitors();
+  readonly pause: ClientPause = new ClientPause();
+  readonly waits: ReplicaWaits;
+  readonly timeSlice: IntakeTimeSlice;
+  /** These counters count from the start of the process. */
+  accepted = 0;
+  rejected = 0;
+  commands = 0;
+  inputBytes = 0;
+  outputBytes = 0;
+  /** The number of requests in flight, including those of clients that have disconnected. */
+  requestsInFlight = 0;
+  /** The node is shutting down, so connections close when they are idle. */
+  draining = false;
+  protected readonly clients: Map<number, Client> = new Map();
+  /** The clients that have work to do at the end of this event-loop iteration. */
+  protected scheduled: Client[] = [];
+
+  constructor(node: NodeApi, facts: ServerFacts) {
+    this.node = node;
+    this.facts = facts;
+    this.backlogs = new Backlogs(facts.memoryLimitBytes ?? facts.memoryBytes);
+    this.access = new Access(facts.secrets);
+    this.settings = new Settings(facts.directory, facts.debugCommand);
+    this.pubsub = new PubSub(node);
+    this.slow = new SlowCommands(this.settings, () => facts.wallMs());
+    this.timer = new CommandTimer(this.statistics, this.slow, () => facts.uptimeMs());
+    this.waits = new ReplicaWaits(node);
+    this.timeSlice = new IntakeTimeSlice(() => facts.uptimeMs());
+    this.dispatcher = new Dispatcher(
+      node,
+      () => facts.uptimeMs(),
+      (count) => facts.secrets.randomBytes(count),
+    );
+  }
+
+  /** The monotonic time. */
+  get nowMs(): number {
+    return this.node.nowMs;
+  }
+
+  get size(): number {
+    return this.clients.size;
+  }
+
+  get all(): IterableIterator<Client> {
+    return this.clients.values();
+  }
+
+  remove(client: Client): void {
+    this.clients.delete(client.id);
+  }
+
+  /** Schedules the client to run once at the end of this event-loop iteration. */
+  schedule(client: Client): void {
+    this.scheduled.push(client);
+  }
+
+  /** Ends CLIENT PAUSE. Held commands continue at the end of this event-loop iteration. */
+  unpause(): void {
+    if (this.pause.end()) this.wakeAll();
+  }
+
+  /** Stops waiting for the ACL users to load. From now on, unauthenticated clients get replies either way. */
+  stopAwaitingUsers(): void {
+    if (this.access.giveUp()) this.wakeAll();
+  }
+
+  wakeAll(): void {
+    for (const client of this.clients.values()) client.wake();
+    this.node.requestIteration();
+  }
+
+  /** Counts a rejected command in the statistics, and returns `reply`. */
+  countRejected(spec: CommandSpec | undefined, reply: Reply): Reply {
+    if (spec === undefined) this.statistics.unknown += 1;
+    else this.statistics.record(spec, "rejected", 0);
+    return reply;
+  }
+}

@@ -1,0 +1,113 @@
+import type { GroupId, Slot } from "../../../base/index.ts";
+import type { User } from "../../../execution/acl/index.ts";
+import type { AdmissionControl, ScheduledWork } from "../../../execution/admission/index.ts";
+import {
+  type CommandSpec,
+  errorReply,
+  type Reply,
+  scriptCallsOf,
+  transactions,
+  withScriptCalls,
+} from "../../../execution/commands/index.ts";
+import { type CommandStatistics, recordReply } from "../../statistics/index.ts";
+import { InFlightRequest, type RequestOwner } from "../requests/index.ts";
+import { isLocal, type Queued } from "./queued.ts";
+
+/** The local commands have run, but the shard's replies were dropped and the repeated read failed. */
+const ONLY_LOCAL_RAN = errorReply(
+  "INDETERMINATE",
+  "the transaction's server commands, such as PUBLISH, have run, but its reads had to be repeated and failed",
+);
+
+/** An EXEC in flight. It runs the transaction's local commands, and merges their replies with those of the shard. */
+export class ExecRequest extends InFlightRequest implements ScheduledWork {
+  readonly #user: User;
+  readonly #queue: readonly Queued[];
+  /** Admission control. Undefined if the local commands are cheap. */
+  readonly #admission: Pick<AdmissionControl, "run"> | undefined;
+  /** The transaction contains SELECT, so the client's database changes when the request completes. */
+  selects = false;
+  #localReplies: readonly Reply[] | undefined;
+  /** The shard's reply, while the local commands wait for admission control. */
+  #shardReply: Reply | undefined;
+
+  constructor(
+    owner: RequestOwner,
+    user: User,
+    spec: CommandSpec,
+    argument: Uint8Array,
+    slot: Slot,
+    group: GroupId,
+    arrivedUs: number,
+    queue: readonly Queued[],
+    admission: Pick<AdmissionControl, "run"> | undefined,
+  ) {
+    super(owner, spec, [argument], slot, group, spec !== transactions.read, arrivedUs);
+    this.#user = user;
+    this.#queue = queue;
+    this.#admission = admission;
+  }
+
+  override get checkedFor(): User {
+    return this.#user;
+  }
+
+  /**
+   * May be called again if a read-only transaction is repeated. The local commands, such as PUBLISH, run only the first
+   * time.
+   */
+  override complete(reply: Reply): void {
+    // Once the local commands have run, an error that clients retry would make them publish twice.
+    if (reply.type !== "array" || !this.#matchesQueue(reply.items))
+      return super.complete(this.#localReplies?.length ? ONLY_LOCAL_RAN : reply);
+    // A shard completes many transactions at once, so each one's local commands are admitted separately.
+    if (this.#admission === undefined) this.#localReplies ??= runLocalCommands(this.#queue);
+    else this.#localReplies ??= this.#admission.run(this, () => runLocalCommands(this.#queue));
+    if (this.#localReplies === undefined) {
+      this.#shardReply = reply;
+      return;
+    }
+    const calls = this.traced ? scriptCallsOf(reply) : undefined;
+    super.complete(withScriptCalls(merged(this.#queue, reply.items, this.#localReplies), calls));
+  }
+
+  /**
+   * With SHERD.ONCE, the client may have reused a sequence number. The shard then returns another transaction's
+   * replies.
+   */
+  #matchesQueue(shardReplies: readonly Reply[]): boolean {
+    return shardReplies.length === this.#queue.filter((queued) => !isLocal(queued)).length;
+  }
+
+  runTimeSlice(): boolean {
+    this.complete(this.#shardReply as Reply);
+    return true;
+  }
+
+  /** Each queued command is recorded with the duration of the whole transaction. */
+  override count(statistics: CommandStatistics, durationUs: number): void {
+    super.count(statistics, durationUs);
+    if (this.reply?.type !== "array" || this.reply.items.length !== this.#queue.length) return;
+    for (const [at, queued] of this.#queue.entries()) {
+      if (!isLocal(queued)) recordReply(statistics, queued, this.reply.items[at] as Reply, durationUs);
+    }
+  }
+}
+
+/** Runs the local commands, and merges their replies with the shard's in the order of the transaction. */
+export const merge = (queue: readonly Queued[], shardReplies: readonly Reply[]): Reply =>
+  merged(queue, shardReplies, runLocalCommands(queue));
+
+function merged(queue: readonly Queued[], shardReplies: readonly Reply[], localReplies: readonly Reply[]): Reply {
+  let [nextShard, nextLocal] = [0, 0];
+  const items = queue.map((queued) => {
+    if (isLocal(queued)) nextLocal += 1;
+    else nextShard += 1;
+    return (isLocal(queued) ? localReplies[nextLocal - 1] : shardReplies[nextShard - 1]) as Reply;
+  });
+  return { type: "array", items };
+}
+
+/** Runs the local commands. */
+const runLocalCommands = (queue: readonly Queued[]): Reply[] =>
+  queue.filter(isLocal).map(({ runLocally }) => runLocally());

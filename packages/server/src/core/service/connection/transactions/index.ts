@@ -1,0 +1,14 @@
+/**
+ * transactions: MULTI, EXEC, DISCARD, WATCH and UNWATCH of one client.
+ *
+ * Invariants
+ * - Queued commands have no effect until EXEC, which sends them to their shard as one command.
+ * - A transaction that lost a command, because of an error, changed ACL rules or memory pressure, runs nothing.
+ * - Queued commands and watched keys are bounded, for each client and for all clients together.
+ *
+ * It does not: execute commands on rows (`commands/transaction.ts` does).
+ */
+
+export { ExecRequest } from "./exec-request.ts";
+export { TRANSACTION_LOCAL_COMMANDS_MAX, Transactions } from "./transactions.ts";
+export { WatchRequest } from "./watches.ts";

@@ -1,0 +1,148 @@
+import {
+  databaseOf,
+  type GroupId,
+  hashSlotOf,
+  inAnySlots,
+  isInAnySlots,
+  type Slot,
+  TRANSACTION_BYTES_MAX,
+  TRANSACTION_COMMANDS_MAX,
+} from "../../../base/index.ts";
+import type { User } from "../../../execution/acl/index.ts";
+import {
+  type CommandSpec,
+  CostAccumulator,
+  crossKeyError,
+  type ErrorReply,
+  err,
+  type Reply,
+  type ShardOf,
+  TransactionEncoder,
+  transactions,
+} from "../../../execution/commands/index.ts";
+import type { InputBudget } from "../../../execution/resp/index.ts";
+import { LocalCommandBudget, type Queued } from "./queued.ts";
+
+/** The memory that a queued argument of a local command takes in addition to its bytes. */
+export const TRANSACTION_ARGUMENT_OVERHEAD_BYTES = 100;
+
+export const INPUT_MEMORY_FULL: ErrorReply = err("the node's memory for client input is full; try again");
+export const TOO_LARGE: ErrorReply = err(
+  `the transaction is too large: at most ${TRANSACTION_COMMANDS_MAX} commands and ${TRANSACTION_BYTES_MAX} bytes are allowed`,
+);
+
+/**
+ * The location of a command's first key. `key` is undefined for a script without keys, which runs where the other keys
+ * are.
+ */
+interface KeyLocation {
+  readonly key: Uint8Array | undefined;
+  readonly slot: Slot;
+  readonly group: GroupId;
+}
+
+/** The commands that one client has queued since MULTI. */
+export class Multi {
+  /** The user who sent MULTI. A change of ACL rules replaces the `User` object. */
+  readonly user: User | undefined;
+  /** The database of the next queued command. A queued SELECT changes it. */
+  database: number;
+  encoder: TransactionEncoder = new TransactionEncoder();
+  /** The estimated cost of the queued commands. */
+  costs: CostAccumulator = new CostAccumulator(true);
+  queue: Queued[] = [];
+  readonly localBudget: LocalCommandBudget;
+  /** SELECT is among the queued commands. */
+  selects = false;
+  /** The memory that the queued commands have reserved from the shared input budget. */
+  takenBytes = 0;
+  /** The number of queued local commands without the `fast` flag. Their replies may be large. */
+  expensiveLocalCount = 0;
+  /** A command could not be queued, so EXEC will fail. */
+  aborted = false;
+  /** The internal command as which the shard executes the transaction. */
+  spec: CommandSpec = transactions.read;
+  location: KeyLocation | undefined;
+  /** The error for EXEC if the keys span more slots or shards than the client may use. */
+  crossSlotError: Reply | undefined;
+  readonly #input: InputBudget;
+  readonly #shardOf: ShardOf | undefined;
+
+  /** `shardOf` is the result of `Dispatcher.shardLookupFor`. `nowMs` is a monotonic clock. */
+  constructor(
+    { user, database }: { readonly user: User | undefined; readonly database: number },
+    input: InputBudget,
+    shardOf: ShardOf | undefined,
+    nowMs: () => number,
+  ) {
+    this.user = user;
+    this.database = database;
+    this.#shardOf = shardOf;
+    this.#input = input;
+    this.localBudget = new LocalCommandBudget(nowMs);
+  }
+
+  /** Discards the queued commands, and makes EXEC fail. */
+  abort(): void {
+    this.end();
+    this.aborted = true;
+    this.encoder = new TransactionEncoder();
+    this.costs = new CostAccumulator(true);
+    this.queue = [];
+    this.expensiveLocalCount = 0;
+  }
+
+  /** Releases the reserved memory. */
+  end(): void {
+    this.#input.release(this.takenBytes);
+    this.takenBytes = 0;
+  }
+
+  /** Queues a command for the shard, or returns an error. */
+  add(spec: CommandSpec, args: readonly Uint8Array[], location: KeyLocation): ErrorReply | undefined {
+    const refusal = this.#take(args, 0, spec);
+    if (refusal !== undefined || this.aborted) return refusal;
+    if (spec.flags.includes("denyoom")) this.spec = transactions.grow;
+    else if (spec.flags.includes("write") && this.spec === transactions.read) this.spec = transactions.write;
+    if (!this.encoder.add(spec.opcode, args, databaseOf(location.slot))) return TOO_LARGE;
+    this.costs.add(spec, args);
+    this.addLocation(location);
+    return undefined;
+  }
+
+  /** Queues a local command, or returns an error. */
+  addLocal(args: readonly Uint8Array[], runLocally: () => Reply): ErrorReply | undefined {
+    return this.#take(args, TRANSACTION_ARGUMENT_OVERHEAD_BYTES, { runLocally });
+  }
+
+  /**
+   * Records that the transaction has keys at this location. The request carries the database of the first key. Other
+   * databases are encoded with their commands.
+   */
+  addLocation(location: KeyLocation): void {
+    const { location: first } = this;
+    if (first?.key === undefined) this.location = location;
+    if (first?.key === undefined || location.key === undefined) return;
+    if (hashSlotOf(location.slot) === hashSlotOf(first.slot) && !isInAnySlots(location.slot)) return;
+    this.crossSlotError ??= crossKeyError(
+      { key: first.key, slot: first.slot },
+      { key: location.key, slot: location.slot },
+      this.#shardOf,
+    );
+    this.location = { ...first, slot: inAnySlots(first.slot) };
+  }
+
+  #take(args: readonly Uint8Array[], overheadBytes: number, queued: Queued): ErrorReply | undefined {
+    // An aborted transaction keeps nothing, because EXEC will not run it.
+    if (this.aborted) return undefined;
+    let bytes = overheadBytes * args.length;
+    for (const arg of args) bytes += arg.length;
+    if (this.takenBytes + bytes > TRANSACTION_BYTES_MAX || this.queue.length >= TRANSACTION_COMMANDS_MAX) {
+      return TOO_LARGE;
+    }
+    if (!this.#input.reserve(bytes)) return INPUT_MEMORY_FULL;
+    this.takenBytes += bytes;
+    this.queue.push(queued);
+    return undefined;
+  }
+}

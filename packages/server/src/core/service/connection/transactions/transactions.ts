@@ -1,0 +1,269 @@
+import { assert, LEVEL_NEWEST, TRANSACTION_BYTES_MAX } from "../../../base/index.ts";
+import {
+  arityFits,
+  type CommandSpec,
+  checkArguments,
+  err,
+  errorReply,
+  findSubcommand,
+  isWrite,
+  keysOf,
+  OK,
+  type Reply,
+  type ShardOf,
+  SLOT_NOT_SERVED,
+  transactions,
+  wrongArity,
+} from "../../../execution/commands/index.ts";
+import { movedTo } from "../../../node/index.ts";
+import { withAclRules } from "../../dispatch/index.ts";
+import type { LocalCommands } from "../handlers/index.ts";
+import {
+  discardedBecauseOf,
+  MULTI_WHILE_LOADING,
+  parseDatabase,
+  RULES_CHANGED,
+  subcommandOrArityError,
+  unknownCommandError,
+} from "../refusals/index.ts";
+import { DeferredReply, type InFlightRequest } from "../requests/index.ts";
+import { type Client, type HeldTransaction, isExpensive, type SharedState } from "../state/index.ts";
+import { ExecRequest, merge } from "./exec-request.ts";
+import { Multi, TOO_LARGE } from "./multi.ts";
+import { isLocal } from "./queued.ts";
+import { Watches } from "./watches.ts";
+
+/**
+ * The maximum number of local commands without the `fast` flag (INFO, COMMAND, CLUSTER SLOTS) in one transaction. EXEC
+ * runs them without yielding. Applications send one or two.
+ */
+export const TRANSACTION_LOCAL_COMMANDS_MAX = 128;
+
+const QUEUED: Reply = { type: "simple", text: "QUEUED" };
+const ABORTED = errorReply("EXECABORT", "Transaction discarded because of previous errors.");
+const NOT_INSIDE = err("Command not allowed inside a transaction");
+/** This is Redis' error: SUBSCRIBE may be used in a transaction, but SSUBSCRIBE may not. */
+const SSUBSCRIBE_INSIDE = err("SSUBSCRIBE isn't allowed for a DENY BLOCKING client");
+const TOO_MANY_FOR_NODE = err(
+  `the transaction is too large: at most ${TRANSACTION_LOCAL_COMMANDS_MAX} server commands such as INFO are allowed, ` +
+    "not counting fast ones such as PING",
+);
+const EVICTED = errorReply(
+  "EXECABORT",
+  "Transaction discarded: the node needed the memory of its queued commands and watched keys for other clients. Try again",
+);
+/** Commands that close or reset the connection run immediately instead of being queued. */
+const NEVER_QUEUED: ReadonlySet<string> = new Set(["quit", "reset"]);
+
+/**
+ * MULTI, EXEC, DISCARD, WATCH and UNWATCH of one connection. EXEC sends the queued commands to their shard as one
+ * command. Until then they have no effect.
+ */
+export class Transactions implements HeldTransaction {
+  readonly #client: Client;
+  readonly #shared: SharedState;
+  readonly #localCommands: LocalCommands;
+  readonly #shardOf: ShardOf | undefined;
+  readonly #watches: Watches;
+  #multi: Multi | undefined;
+  /** The node discarded the queued commands and watched keys, and the client has not been told yet. */
+  #evicted = false;
+
+  constructor(client: Client, shared: SharedState, localCommands: LocalCommands) {
+    this.#client = client;
+    this.#shared = shared;
+    this.#localCommands = localCommands;
+    this.#shardOf = shared.dispatcher.shardLookupFor(client);
+    this.#watches = new Watches(shared.input, this.#shardOf);
+  }
+
+  /** Discards the queued commands and watched keys, for DISCARD, UNWATCH, RESET or a disconnect. */
+  end(): void {
+    this.#watches.end();
+    this.#multi?.end();
+    this.#multi = undefined;
+    this.#evicted = false;
+  }
+
+  /** Discards everything because the node needs the memory. EXEC then fails with an error that says so. */
+  evict(): void {
+    this.abort();
+    this.#watches.end();
+    this.#evicted = true;
+  }
+
+  /** The number of commands queued since MULTI, or -1 outside a transaction. */
+  get queued(): number {
+    return this.#multi === undefined ? -1 : this.#multi.queue.length;
+  }
+
+  /** Whether the transaction has local commands that may be expensive, so that EXEC needs admission control. */
+  get hasExpensiveLocalCommands(): boolean {
+    const multi = this.#multi;
+    if (multi === undefined) return false;
+    return multi.expensiveLocalCount > 0 || (this.#shared.pubsub.publishIsSlow && multi.queue.some(isLocal));
+  }
+
+  /** The memory of the queued commands and the watched keys. */
+  get heldBytes(): number {
+    return this.#watches.bytes + (this.#multi?.takenBytes ?? 0);
+  }
+
+  /** Whether EXEC will send a request to a shard. */
+  get needsShard(): boolean {
+    return this.#multi?.location !== undefined || this.#watches.first !== undefined;
+  }
+
+  get watched(): number {
+    return this.#watches.keys;
+  }
+
+  /** Makes EXEC fail. Returns false outside a transaction. */
+  abort(): boolean {
+    this.#multi?.abort();
+    return this.#multi !== undefined;
+  }
+
+  /** Handles one of the five transaction commands. Returns undefined if the command must wait for an earlier WATCH. */
+  handle(spec: CommandSpec, args: readonly Uint8Array[]): Reply | InFlightRequest | undefined {
+    if (spec.name === "exec") return this.#exec(spec, args);
+    if (!arityFits(spec, args.length)) return this.#refuse(wrongArity(spec.name));
+    switch (spec.name) {
+      case "multi":
+        if (this.#multi !== undefined) return err("MULTI calls can not be nested");
+        this.#multi = new Multi(this.#client, this.#shared.input, this.#shardOf, () => this.#shared.facts.uptimeMs());
+        return OK;
+      case "discard":
+        if (this.#multi === undefined) return err("DISCARD without MULTI");
+        this.end();
+        return OK;
+      case "watch":
+        return this.#watch(args);
+      default:
+        this.end();
+        return OK;
+    }
+  }
+
+  /** Queues a command after MULTI, and returns its reply. Returns undefined if the command must run immediately. */
+  queue(spec: CommandSpec | undefined, name: Uint8Array, args: readonly Uint8Array[]): Reply | undefined {
+    const multi = this.#multi;
+    if (multi === undefined) return undefined;
+    if (spec === undefined) return this.#refuse(unknownCommandError(name, args));
+    if (NEVER_QUEUED.has(spec.name)) return undefined;
+    if (spec.family === "transactions" && spec.name !== "unwatch") return undefined;
+    if (!arityFits(spec, args.length)) return this.#refuse(wrongArity(spec.name));
+    const refusal = spec.opcode === 0 ? this.#queueLocal(multi, spec, args) : this.#queueForShard(multi, spec, args);
+    return refusal === undefined ? QUEUED : this.#refuse(refusal);
+  }
+
+  #refuse(reply: Reply): Reply {
+    this.abort();
+    return reply;
+  }
+
+  #queueLocal(multi: Multi, spec: CommandSpec, args: readonly Uint8Array[]): Reply | undefined {
+    const own = args.map((arg) => arg.slice());
+    // A queued UNWATCH has no effect, because EXEC checks the watched keys first.
+    if (spec.name === "unwatch") return multi.addLocal(own, () => OK);
+    // Reject an invalid SELECT now. If it failed during EXEC, the commands after it would run on the wrong database.
+    const selected = spec.name === "select" ? parseDatabase(own[0] as Uint8Array) : undefined;
+    const refusal = subcommandOrArityError(spec, own) ?? (typeof selected === "number" ? undefined : selected);
+    if (refusal !== undefined) return this.#shared.countRejected(spec, refusal);
+    if (typeof selected === "number") {
+      multi.database = selected;
+      multi.selects = true;
+    }
+    // Some `noscript` commands change the protocol, which must not happen in the middle of an array reply.
+    const named = own[0] === undefined ? undefined : findSubcommand(spec, own[0]);
+    const { flags, waits } = named ?? spec;
+    if (spec.name === "ssubscribe") return multi.addLocal(own, () => SSUBSCRIBE_INSIDE);
+    if ((flags.includes("noscript") && spec.family !== "pubsub") || waits === true) return NOT_INSIDE;
+    const limited = !flags.includes("fast");
+    if (limited && multi.expensiveLocalCount >= TRANSACTION_LOCAL_COMMANDS_MAX) return TOO_MANY_FOR_NODE;
+    const { localBudget } = multi;
+    const run = (): Reply => {
+      const reply = this.#localCommands.execute(spec, own, this.#client);
+      assert(!(reply instanceof DeferredReply), "only commands that set `waits` defer their replies");
+      return reply;
+    };
+    // The cost is decided at EXEC, because the cost of PUBLISH depends on the pattern subscriptions at that time.
+    const runInBudget = (): Reply => (isExpensive(named ?? spec, this.#shared.pubsub) ? localBudget.run(run) : run());
+    const notAdded = multi.addLocal(own, runInBudget);
+    if (limited && notAdded === undefined) multi.expensiveLocalCount += 1;
+    return notAdded;
+  }
+
+  #queueForShard(multi: Multi, spec: CommandSpec, args: readonly Uint8Array[]): Reply | undefined {
+    // As in Redis, invalid arguments fail only this command, at EXEC. The other commands still run.
+    const refused = checkArguments(spec, args, LEVEL_NEWEST);
+    if (refused !== undefined) return multi.addLocal(args, () => this.#shared.countRejected(spec, refused));
+    const { node, dispatcher } = this.#shared;
+    const slot = dispatcher.routeToOneShard(spec, args, multi.database, this.#shardOf);
+    if (typeof slot !== "number") return slot;
+    const group = node.shardOf(slot);
+    if (group === undefined) return SLOT_NOT_SERVED;
+    const { redirect, stale, user } = this.#client;
+    // Redirect a cluster client immediately, so that it does not queue commands on a node that will not run them.
+    const moved = redirect && !(stale && !isWrite(spec)) ? movedTo(node, slot, group) : undefined;
+    if (moved !== undefined) return moved;
+    const keyLocation = { key: keysOf(spec, args)[0], slot, group };
+    const script = withAclRules(user, spec, args);
+    return multi.add(script?.spec ?? spec, script?.args ?? args, keyLocation);
+  }
+
+  #watch(args: readonly Uint8Array[]): Reply | InFlightRequest | undefined {
+    if (this.#multi !== undefined) return err("WATCH inside MULTI is not allowed");
+    const { database } = this.#client;
+    const slot = this.#shared.dispatcher.routeToOneShard(transactions.watch, args, database, this.#shardOf);
+    if (typeof slot !== "number") return slot;
+    const refusal = this.#watches.conflict(args, slot);
+    // An earlier WATCH that is still in flight may fail, and then this WATCH no longer conflicts with it.
+    if (refusal !== undefined) return this.#watches.isInFlight ? undefined : refusal;
+    const group = this.#shared.node.shardOf(slot);
+    if (group === undefined) return SLOT_NOT_SERVED;
+    return this.#watches.add(this.#client, args, slot, group, this.#shared.timer.arrivalUs());
+  }
+
+  #exec(spec: CommandSpec, args: readonly Uint8Array[]): Reply | InFlightRequest | undefined {
+    if (!arityFits(spec, args.length)) {
+      this.end();
+      return discardedBecauseOf(wrongArity(spec.name));
+    }
+    const multi = this.#multi;
+    if (multi === undefined) return err("EXEC without MULTI");
+    if (this.#watches.isInFlight) return undefined;
+    const { versions, untilMs, locations } = this.#watches;
+    const evicted = this.#evicted;
+    const admission = this.hasExpensiveLocalCommands ? this.#shared.node.admission : undefined;
+    this.end();
+    if (evicted) return EVICTED;
+    if (multi.aborted) return ABORTED;
+    if (multi.user === undefined) return MULTI_WHILE_LOADING;
+    // The commands were checked when they were queued, against ACL rules that have changed since.
+    if (multi.user !== this.#client.user) return RULES_CHANGED;
+    for (const keyLocation of locations) multi.addLocation(keyLocation);
+    if (multi.crossSlotError !== undefined) return multi.crossSlotError;
+    if (multi.location === undefined) return merge(multi.queue, []);
+    const argument = multi.encoder.finish(versions, untilMs);
+    if (argument.length > TRANSACTION_BYTES_MAX) return TOO_LARGE;
+    const { user, spec: shardSpec, location, queue } = multi;
+    // Reuse the cost estimate, to avoid a second scan of possibly thousands of commands.
+    const commands = shardSpec.commandsIn?.([argument]);
+    if (commands !== undefined) commands.costs = multi.costs;
+    const arrivedUs = this.#shared.timer.arrivalUs();
+    const request = new ExecRequest(
+      this.#client,
+      user,
+      shardSpec,
+      argument,
+      location.slot,
+      location.group,
+      arrivedUs,
+      queue,
+      admission,
+    );
+    request.selects = multi.selects;
+    return request;
+  }
+}

@@ -1,0 +1,22 @@
+import { rightsOf, type User } from "../../execution/acl/index.ts";
+import { type CommandSpec, restrictedScript } from "../../execution/commands/index.ts";
+
+/** A command in the form in which a shard executes it. */
+export interface ShardCommand {
+  readonly spec: CommandSpec;
+  /** The arguments, without the command name. */
+  readonly args: readonly Uint8Array[];
+}
+
+/**
+ * Wraps a restricted user's script together with the user's ACL rules, because every replica must check the script's
+ * calls against the same rules. Returns undefined if the command can be sent as it is.
+ */
+export function withAclRules(
+  user: User | undefined,
+  spec: CommandSpec,
+  args: readonly Uint8Array[],
+): ShardCommand | undefined {
+  if (user?.unrestricted !== false || spec.hidesKeys !== true) return undefined;
+  return restrictedScript(spec, args, rightsOf(user));
+}

@@ -1,0 +1,67 @@
+import { expect, test } from "vitest";
+import { databaseOf, hashSlotOf, type Slot, utf8Bytes } from "../../base/index.ts";
+import { ADMISSION_LIMITS } from "../../execution/admission/index.ts";
+import { type CommandSpec, commandByName, type Reply } from "../../execution/commands/index.ts";
+import { FakeNode } from "../connection/testing/fake-node.ts";
+import { Dispatcher, USE_HANDLER } from "./dispatcher.ts";
+
+/** With two shards, `bar` is in the first, and `foo` (slot 12182) and `a` are in the second. */
+function setUp() {
+  const node = new FakeNode({ shards: 2, manual: true });
+  const dispatcher = new Dispatcher(
+    node,
+    () => 0,
+    (count) => new Uint8Array(count),
+  );
+  return { node, dispatcher, shardOf: dispatcher.shardLookupFor({ redirect: false }) };
+}
+
+function parse(line: string): [CommandSpec, Uint8Array[]] {
+  const [name, ...args] = line.split(" ").map(utf8Bytes);
+  return [commandByName(name as Uint8Array) as CommandSpec, args];
+}
+
+const kindOf = (route: Slot | string | Reply): string => {
+  if (typeof route === "number") return "shard";
+  return typeof route === "object" && route.type === "error" ? route.kind : (route as string);
+};
+
+test.each([
+  // command, forwarding port, cluster port, inside a transaction or session
+  ["SET foo 1", "shard", "shard", "shard"],
+  ["SET foo", "ERR", "ERR", "ERR"],
+  ["MGET foo a", "shard", "CROSSSLOT", "shard"],
+  ["MGET foo bar", USE_HANDLER, "CROSSSLOT", "CROSSSLOT"],
+  ["RENAME foo bar", "CROSSSLOT", "CROSSSLOT", "CROSSSLOT"],
+  ["BLPOP foo 1", USE_HANDLER, USE_HANDLER, "shard"],
+])("%s is routed to %s", (line, forwarding, cluster, oneShard) => {
+  const { dispatcher, shardOf } = setUp();
+  const [spec, args] = parse(line);
+  expect(kindOf(dispatcher.route(spec, args, 0, shardOf, true))).toBe(forwarding);
+  expect(kindOf(dispatcher.route(spec, args, 0, dispatcher.shardLookupFor({ redirect: true }), true))).toBe(cluster);
+  expect(kindOf(dispatcher.routeToOneShard(spec, args, 0, shardOf))).toBe(oneShard);
+});
+
+test("a blocking command of a client that may not block goes to its slot, in the client's database", () => {
+  const { dispatcher, shardOf } = setUp();
+  const slot = dispatcher.route(...parse("BLPOP foo 1"), 3, shardOf, false) as Slot;
+  expect([hashSlotOf(slot), databaseOf(slot)]).toEqual([12182, 3]);
+});
+
+test("an expensive write waits until the one in flight has completed", () => {
+  const { node, dispatcher } = setUp();
+  node.costOf = () => ADMISSION_LIMITS.writesBytesMax;
+  const [spec, args] = parse("SET foo 1");
+  const replies: Reply[] = [];
+  const write = { spec, args, slot: 12182 as Slot, redirect: false, stale: false };
+  for (const client of ["first", "second"]) {
+    dispatcher.executeWhenAdmitted({ ...write, complete: (reply) => replies.push(reply) }, client);
+  }
+  node.pass();
+  expect(node.executed).toEqual(["set"]);
+  node.answer();
+  node.pass();
+  expect(node.executed).toEqual(["set", "set"]);
+  node.answer();
+  expect(replies).toHaveLength(2);
+});

@@ -1,0 +1,107 @@
+import { inDatabase, LEVEL_NEWEST, type Slot } from "../../base/index.ts";
+import type { ScheduledWork } from "../../execution/admission/index.ts";
+import {
+  type CommandSpec,
+  isCrossSlotError,
+  isDivisible,
+  type NodeHandlers,
+  type Reply,
+  type ShardOf,
+  validateCommand,
+} from "../../execution/commands/index.ts";
+import type { NodeApi, Request } from "../../node/index.ts";
+import { type KeyspaceClient, keyspaceHandlers } from "../keyspace/index.ts";
+import { scatterGatherHandlers } from "./scatter-gather.ts";
+
+/** The route of a command that takes more than one request to one shard. Run it with `Dispatcher.handlers`. */
+export const USE_HANDLER = "handler";
+
+/** A request that remembers its estimated cost, so that a write that has to wait is estimated only once. */
+export interface CostedRequest extends Request {
+  /** The result of `NodeApi.costOf`. It starts at 0, and stays 0 for reads and cheap writes. */
+  cost: number;
+}
+
+/** Makes the decisions between a parsed command and `NodeApi.execute` that do not depend on the protocol. */
+export class Dispatcher {
+  /** Handlers by command name, for multi-shard commands, blocking commands and commands on the whole keyspace. */
+  readonly handlers: NodeHandlers<KeyspaceClient>;
+  readonly #node: NodeApi;
+  readonly #shardOf: ShardOf;
+
+  /** `uptimeMs` is a monotonic clock. */
+  constructor(node: NodeApi, uptimeMs: () => number, randomBytes: (count: number) => Uint8Array) {
+    this.#node = node;
+    this.#shardOf = (slot) => node.shardOf(slot);
+    this.handlers = { ...scatterGatherHandlers(node), ...keyspaceHandlers(node, uptimeMs, randomBytes) };
+  }
+
+  /**
+   * Returns the `shardOf` argument for a client's commands. It is undefined for a client that follows redirects, because
+   * Redis Cluster requires the keys of a command to share one slot.
+   */
+  shardLookupFor({ redirect }: { readonly redirect: boolean }): ShardOf | undefined {
+    return redirect ? undefined : this.#shardOf;
+  }
+
+  /**
+   * Validates a command that has an opcode, and returns the slot to send it to, `USE_HANDLER`, or an error reply.
+   * Unless `mayBlock` is set, a blocking command is sent to its shard once and replies immediately.
+   */
+  route(
+    spec: CommandSpec,
+    args: readonly Uint8Array[],
+    database: number,
+    shardOf: ShardOf | undefined,
+    mayBlock: boolean,
+  ): Slot | typeof USE_HANDLER | Reply {
+    const slot = this.routeToOneShard(spec, args, database, shardOf);
+    if (typeof slot === "number") return mayBlock && spec.blocks?.(args) !== undefined ? USE_HANDLER : slot;
+    return shardOf !== undefined && isCrossSlotError(slot) && isDivisible(spec) ? USE_HANDLER : slot;
+  }
+
+  /** Like `route`, for a command that must be a single request, because it is part of a transaction or a session. */
+  routeToOneShard(
+    spec: CommandSpec,
+    args: readonly Uint8Array[],
+    database: number,
+    shardOf: ShardOf | undefined,
+  ): Slot | Reply {
+    const slot = validateCommand(spec, args, shardOf, LEVEL_NEWEST);
+    return typeof slot === "number" && database !== 0 ? inDatabase(database, slot) : slot;
+  }
+
+  /**
+   * Asks admission control whether a write may start. If so, the caller must execute the write, and call `release` when
+   * it completes. If not, `waiter.runTimeSlice` is called when the caller should ask again.
+   */
+  admitWrite(request: CostedRequest, waiter: ScheduledWork): boolean {
+    if (request.cost === 0) request.cost = this.#node.costOf(request);
+    return request.cost === 0 || this.#node.admission.begin(waiter, request.cost);
+  }
+
+  /** Tells admission control that a request has completed. */
+  release({ cost }: CostedRequest): void {
+    if (cost > 0) this.#node.admission.end(cost);
+  }
+
+  /**
+   * Executes a write as soon as admission control allows it, for callers that keep no queue of their own. Writes with the
+   * same `client` count as one client for fair queuing.
+   */
+  executeWhenAdmitted(write: Request, client: string): void {
+    const complete = (reply: Reply): void => {
+      this.release(request);
+      write.complete(reply);
+    };
+    const request: CostedRequest = { ...write, cost: 0, complete };
+    const waiter: ScheduledWork = {
+      client,
+      runTimeSlice: () => {
+        if (this.admitWrite(request, waiter)) this.#node.execute(request);
+        return true;
+      },
+    };
+    waiter.runTimeSlice(Number.POSITIVE_INFINITY);
+  }
+}

@@ -1,0 +1,121 @@
+import { type GroupId, SLOT_COUNT, type Slot } from "../../base/index.ts";
+import {
+  AsyncReply,
+  err,
+  integer,
+  NIL,
+  NOT_AN_INTEGER,
+  type NodeHandlers,
+  parseInt64,
+  type Reply,
+  SLOT_NOT_SERVED,
+} from "../../execution/commands/index.ts";
+import { RANDOM_KEY, SHARD_KEYS, SLOT_KEYS } from "../../execution/state-machine/index.ts";
+import type { NodeApi } from "../../node/index.ts";
+import { blockingHandlers } from "./blocking.ts";
+import { flush, swap } from "./flush-and-swap.ts";
+import { KeysCommand, keysInSlot } from "./keys.ts";
+import { scan } from "./scan.ts";
+import { scriptHandlers } from "./scripts.ts";
+import { errorAmong, type KeyspaceClient, sendToShard, sendToShards, shardsOf, slotsToRead } from "./shards.ts";
+
+/** RANDOMKEY returns nil after this many shards have turned out to hold only expired keys. */
+const RANDOM_KEY_SHARDS_MAX = 16;
+
+/**
+ * Counts the keys of each shard in the client's scope. If a count fails, the reply is that error and `done` is not
+ * called.
+ */
+function countAll(
+  client: KeyspaceClient,
+  node: NodeApi,
+  done: (later: AsyncReply, counts: ReadonlyMap<GroupId, Reply>, shards: ReadonlyMap<GroupId, Slot>) => void,
+): AsyncReply {
+  const later = new AsyncReply();
+  slotsToRead(client, node, (ranges) => {
+    if ("type" in ranges) return later.complete(ranges);
+    const shards = shardsOf(ranges);
+    sendToShards(client, node, SHARD_KEYS, [], shards, (counts) => {
+      const failed = errorAmong(counts);
+      if (failed !== undefined) later.complete(failed);
+      else done(later, counts, shards);
+    });
+  });
+  return later;
+}
+
+const countOf = (reply: Reply): number => (reply.type === "integer" ? Number(reply.value) : 0);
+
+const size = (client: KeyspaceClient, node: NodeApi): AsyncReply =>
+  countAll(client, node, (later, counts) => {
+    let sum = 0;
+    for (const count of counts.values()) sum += countOf(count);
+    later.complete(integer(sum));
+  });
+
+type RandomBytes = (count: number) => Uint8Array;
+
+/** Returns a random number that is at least 0 and less than 1. */
+function fraction(randomBytes: RandomBytes): number {
+  let value = 0;
+  for (const byte of randomBytes(6)) value = (value + byte) / 256;
+  return value;
+}
+
+/**
+ * Picks a shard at random, weighted by its number of keys. If its keys have been deleted or have expired, another shard
+ * is tried.
+ */
+const randomKey = (client: KeyspaceClient, node: NodeApi, randomBytes: RandomBytes): AsyncReply =>
+  countAll(client, node, (later, counts, shards) => {
+    const left = [...counts].filter(([, count]) => countOf(count) > 0);
+    let asked = 0;
+    const ask = (): void => {
+      const sum = left.reduce((keysSoFar, [, reply]) => keysSoFar + countOf(reply), 0);
+      let drawn = fraction(randomBytes) * sum;
+      const at = left.findIndex(([, reply]) => (drawn -= countOf(reply)) < 0);
+      const [chosen] = left.splice(Math.max(0, at), 1);
+      asked += 1;
+      if (chosen === undefined || asked > RANDOM_KEY_SHARDS_MAX) return later.complete(NIL);
+      sendToShard(client, node, RANDOM_KEY, shards.get(chosen[0]) as Slot, [], (reply) => {
+        if (reply.type === "nil") ask();
+        else later.complete(reply);
+      });
+    };
+    ask();
+  });
+
+const INVALID_SLOT = err("Invalid slot");
+
+function countInSlot(args: readonly Uint8Array[], client: KeyspaceClient, node: NodeApi): Reply | AsyncReply {
+  const slot = parseInt64(args[0] as Uint8Array);
+  if (slot === undefined) return NOT_AN_INTEGER;
+  if (slot < 0n || slot >= SLOT_COUNT) return INVALID_SLOT;
+  const at = Number(slot) as Slot;
+  if (node.shardOf(at) === undefined) return SLOT_NOT_SERVED;
+  const later = new AsyncReply();
+  sendToShard(client, node, SLOT_KEYS, at, [], (reply) => later.complete(reply));
+  return later;
+}
+
+/** Returns the handlers of this folder. `uptimeMs` is a monotonic clock. */
+export function keyspaceHandlers(
+  node: NodeApi,
+  uptimeMs: () => number,
+  randomBytes: RandomBytes,
+): NodeHandlers<KeyspaceClient> {
+  const keys = new KeysCommand(node, uptimeMs);
+  return {
+    ...blockingHandlers(node),
+    "cluster|countkeysinslot": (args, client) => countInSlot(args, client, node),
+    "cluster|getkeysinslot": (args, client) => keysInSlot(args, client, node),
+    dbsize: (_, client) => size(client, node),
+    flushall: (args, client) => flush(args, client, node, true),
+    flushdb: (args, client) => flush(args, client, node, false),
+    keys: (args, client) => keys.run(args, client),
+    randomkey: (_, client) => randomKey(client, node, randomBytes),
+    ...scriptHandlers(node),
+    swapdb: (args, client) => swap(args, client, node),
+    scan: (args, client) => scan(args, client, node, uptimeMs),
+  };
+}

@@ -1,0 +1,70 @@
+import { keySlot } from "@sherd/client/protocol";
+import { compareBytes, PATTERN_BYTES_MAX, type Slot } from "../../base/index.ts";
+import { type ErrorReply, err } from "../../execution/commands/index.ts";
+import { decodeKeyPageReply, encodeKeyPageRequest, KEY_PAGE } from "../../execution/state-machine/index.ts";
+import type { NodeApi } from "../../node/index.ts";
+import { type KeyspaceClient, type ShardSlots, sendToShard } from "./shards.ts";
+
+/** The position of an iteration over the keys. `place` is defined by `KeyPageRequest`. */
+export interface KeyPosition {
+  readonly slot: Slot;
+  readonly place: number;
+  /** The last key that the iteration has returned, if known. */
+  readonly last?: Uint8Array | undefined;
+}
+
+export interface KeyQuery {
+  readonly from: KeyPosition;
+  readonly keysMax: number;
+  readonly pattern: Uint8Array | undefined;
+}
+
+export interface KeysFound {
+  readonly keys: readonly Uint8Array[];
+  readonly examined: number;
+  /** The position at which the iteration continues, or undefined at its end. */
+  readonly next: KeyPosition | undefined;
+}
+
+export const PATTERN_TOO_LONG: ErrorReply = err(`the pattern is longer than ${PATTERN_BYTES_MAX} bytes`);
+const NO_PAGE = err(
+  "the shard's leader sent an unexpected reply, because it runs a different version of sherd than this node; upgrade all nodes",
+);
+
+/**
+ * Reads one page of keys from the shard that owns the next slots. `ranges` must be in ascending order. Returns false,
+ * and never calls `done`, if no slots are left. Otherwise `done` is called, possibly synchronously.
+ */
+export function readKeys(
+  client: KeyspaceClient,
+  node: NodeApi,
+  ranges: readonly ShardSlots[],
+  { from, keysMax, pattern }: KeyQuery,
+  done: (found: KeysFound | ErrorReply) => void,
+): boolean {
+  const at = ranges.findIndex(({ to }) => to >= from.slot);
+  const range = ranges[at];
+  if (range === undefined) return false;
+  const isInRange = from.slot >= range.from;
+  const slot = isInRange ? from.slot : range.from;
+  const args = encodeKeyPageRequest({ place: isInRange ? from.place : 0, toSlot: range.to, keysMax, pattern });
+  sendToShard(client, node, KEY_PAGE, slot, args, (reply) => {
+    if (reply.type === "error") return done(reply);
+    const page = decodeKeyPageReply(reply);
+    if (page === undefined) return done(NO_PAGE);
+    const following = ranges[at + 1];
+    const next = page.next ?? (following && { slot: following.from, place: 0 });
+    const keys = withoutRepeats(page.keys, from);
+    done({ keys, examined: page.examined, next: next && { ...next, last: keys.at(-1) ?? from.last } });
+  });
+  return true;
+}
+
+/** Drops keys that were already returned. A leader that does not know the position restarts the slot, in key order. */
+function withoutRepeats(keys: readonly Uint8Array[], { slot, place, last }: KeyPosition): readonly Uint8Array[] {
+  if (place === 0 || last === undefined || keySlot(last) !== slot) return keys;
+  let at = 0;
+  const again = (key: Uint8Array): boolean => keySlot(key) === slot && compareBytes(key, last) <= 0;
+  while (at < keys.length && again(keys[at] as Uint8Array)) at += 1;
+  return at === 0 ? keys : keys.slice(at);
+}

@@ -1,0 +1,160 @@
+import { assert, type GroupId, KEY_PAGE_KEYS_MAX, PATTERN_BYTES_MAX, SLOT_COUNT, type Slot } from "../../base/index.ts";
+import {
+  AsyncReply,
+  array,
+  bulk,
+  err,
+  NOT_AN_INTEGER,
+  parseInt64,
+  type Reply,
+} from "../../execution/commands/index.ts";
+import type { NodeApi } from "../../node/index.ts";
+import { type KeyPosition, PATTERN_TOO_LONG, readKeys } from "./key-pages.ts";
+import { type KeyspaceClient, type ShardSlots, slotsToRead } from "./shards.ts";
+
+const MIB = 1024 * 1024;
+/** The maximum size of a reply to KEYS or CLUSTER GETKEYSINSLOT. SCAN has no such limit. */
+const KEYS_BYTES_MAX: number = 32 * MIB;
+/** The memory that a key in such a reply takes in addition to its bytes. */
+const KEYS_OVERHEAD_BYTES = 100;
+/** KEYS fails after this time, because reading a whole cluster can take very long. */
+const KEYS_MS_MAX = 30_000;
+/** The maximum number of concurrent KEYS commands. Each may buffer KEYS_BYTES_MAX. */
+export const KEYS_IN_FLIGHT_MAX = 4;
+
+const TOO_MANY: Reply = err(
+  `the keys take more than ${KEYS_BYTES_MAX} bytes together; use SCAN, which returns them in batches`,
+);
+const TOO_LONG: Reply = err(
+  `the keys could not be read within ${KEYS_MS_MAX / 1000} s; use SCAN, which returns them in batches`,
+);
+const BUSY: Reply = err(
+  `${KEYS_IN_FLIGHT_MAX} other KEYS commands are running on this node; try again later, or use SCAN`,
+);
+const INVALID_SLOT: Reply = err("Invalid slot or number of keys");
+
+/** Collects the keys of one command until all reads have finished or one has failed. */
+class KeyCollector extends AsyncReply {
+  readonly keys: Uint8Array[] = [];
+  #bytes = 0;
+  #ended = false;
+  readonly #onEnd: () => void;
+
+  constructor(onEnd: () => void) {
+    super(() => this.#end());
+    this.#onEnd = onEnd;
+  }
+
+  get ended(): boolean {
+    return this.#ended;
+  }
+
+  add(keys: readonly Uint8Array[]): void {
+    for (const key of keys) {
+      this.#bytes += KEYS_OVERHEAD_BYTES + key.length;
+      this.keys.push(key);
+    }
+    if (this.#bytes > KEYS_BYTES_MAX) this.finish(TOO_MANY);
+  }
+
+  /** Only the first call has an effect. */
+  finish(reply: Reply = array(this.keys.map(bulk))): void {
+    if (this.#ended) return;
+    this.#end();
+    this.complete(reply);
+  }
+
+  #end(): void {
+    if (this.#ended) return;
+    this.#ended = true;
+    this.#onEnd();
+  }
+}
+
+/** Handles KEYS. */
+export class KeysCommand {
+  readonly #node: NodeApi;
+  readonly #uptimeMs: () => number;
+  /** The number of KEYS commands in flight. */
+  #inFlight = 0;
+
+  /** `uptimeMs` is a monotonic clock. */
+  constructor(node: NodeApi, uptimeMs: () => number) {
+    this.#node = node;
+    this.#uptimeMs = uptimeMs;
+  }
+
+  /** Reads all shards concurrently, each page by page. */
+  run([given]: readonly Uint8Array[], client: KeyspaceClient): Reply | AsyncReply {
+    assert(given !== undefined, "the table says that KEYS has a pattern");
+    if (given.length > PATTERN_BYTES_MAX) return PATTERN_TOO_LONG;
+    if (this.#inFlight >= KEYS_IN_FLIGHT_MAX) return BUSY;
+    const pattern = given.slice();
+    const until = this.#uptimeMs() + KEYS_MS_MAX;
+    this.#inFlight += 1;
+    const collector = new KeyCollector(() => {
+      this.#inFlight -= 1;
+    });
+    let open = 0;
+    const walk = (ranges: readonly ShardSlots[], from: KeyPosition): void => {
+      readKeys(client, this.#node, ranges, { from, keysMax: KEY_PAGE_KEYS_MAX, pattern }, (page) => {
+        if (collector.ended) return;
+        if ("type" in page) return collector.finish(page);
+        collector.add(page.keys);
+        if (page.next !== undefined) {
+          if (this.#uptimeMs() >= until) return collector.finish(TOO_LONG);
+          if (!collector.ended) walk(ranges, page.next);
+          return;
+        }
+        open -= 1;
+        if (open === 0) collector.finish();
+      });
+    };
+    slotsToRead(client, this.#node, (all) => {
+      if (collector.ended) return;
+      if ("type" in all) return collector.finish(all);
+      const byShard = rangesByShard(all);
+      open = byShard.length;
+      for (const ranges of byShard) walk(ranges, { slot: (ranges[0] as ShardSlots).from, place: 0 });
+      if (open === 0) collector.finish();
+    });
+    return collector;
+  }
+}
+
+function rangesByShard(all: readonly ShardSlots[]): ShardSlots[][] {
+  const byShard = new Map<GroupId, ShardSlots[]>();
+  for (const range of all) {
+    const ranges = byShard.get(range.group);
+    if (ranges === undefined) byShard.set(range.group, [range]);
+    else ranges.push(range);
+  }
+  return [...byShard.values()];
+}
+
+/** Handles CLUSTER GETKEYSINSLOT. */
+export function keysInSlot(args: readonly Uint8Array[], client: KeyspaceClient, node: NodeApi): Reply | AsyncReply {
+  const [slot, count] = args.map(parseInt64);
+  if (slot === undefined || count === undefined) return NOT_AN_INTEGER;
+  if (slot < 0n || slot >= SLOT_COUNT || count < 0n) return INVALID_SLOT;
+  const at = Number(slot) as Slot;
+  const group = node.shardOf(at);
+  const collector = new KeyCollector(() => {});
+  if (group === undefined || count === 0n) {
+    collector.finish();
+    return collector;
+  }
+  const ranges = [{ group, from: at, to: at }];
+  const walk = (from: KeyPosition): void => {
+    const left = Number(count) - collector.keys.length;
+    readKeys(client, node, ranges, { from, keysMax: Math.min(left, KEY_PAGE_KEYS_MAX), pattern: undefined }, (page) => {
+      if (collector.ended) return;
+      if ("type" in page) return collector.finish(page);
+      collector.add(page.keys.slice(0, left));
+      if (page.next === undefined || page.keys.length >= left) collector.finish();
+      else if (!collector.ended) walk(page.next);
+    });
+  };
+  walk({ slot: at, place: 0 });
+  return collector;
+}

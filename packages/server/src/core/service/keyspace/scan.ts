@@ -1,0 +1,160 @@
+import { KEY_PAGE_KEYS_MAX, latin1, PATTERN_BYTES_MAX, SLOT_COUNT, type Slot } from "../../base/index.ts";
+import {
+  AsyncReply,
+  array,
+  bulk,
+  bulkText,
+  err,
+  NOT_AN_INTEGER,
+  parseInt64,
+  type Reply,
+  SYNTAX_ERROR,
+  word,
+} from "../../execution/commands/index.ts";
+import { CURSOR_IDS_END } from "../../execution/state-machine/index.ts";
+import type { NodeApi } from "../../node/index.ts";
+import { type KeyPosition, PATTERN_TOO_LONG, readKeys } from "./key-pages.ts";
+import { keysOfType } from "./keys-of-type.ts";
+import { type KeyspaceClient, type ShardSlots, slotsToRead } from "./shards.ts";
+
+const MIB = 1024 * 1024;
+/** A SCAN call returns what it has found after this many shard reads. */
+export const SCAN_READS_MAX = 64;
+/** A SCAN call returns once it has found this many bytes of keys. */
+const SCAN_BYTES_MAX: number = 1 * MIB;
+/** A SCAN call returns what it has found after this time. */
+const SCAN_MS = 1_000;
+
+/*
+ * A SCAN cursor is `slot + 16384 * number`. `slot` is the next slot to read. If the iteration stopped inside that slot,
+ * `number` is a handle that the slot's leader issued for the position. Cursors are below 2^53, so clients may parse
+ * them as doubles. The leader remembers a bounded number of positions. A cursor between two slots needs no handle,
+ * which covers all cursors while slots are small.
+ *
+ * Guarantee: a key that exists from the first call to the last is returned at least once.
+ * - Slots are read in ascending order, and the keys of a slot in byte order.
+ * - Each shard read returns all keys between two cursors as of one moment. A key that exists throughout lies in the
+ *   range of some read, and exists at that moment.
+ * - An unknown handle restarts the slot, so no key is skipped but some are returned twice. A handle becomes unknown
+ *   when the leader changes or restarts, or when it is evicted. Handles of different replicas never collide
+ *   (`replica/key-places`).
+ *
+ * Termination: every call advances by at least one key or slot unless it restarts a slot, so an iteration ends once
+ * leaders are stable.
+ */
+
+const INVALID_CURSOR = err("invalid cursor");
+const COUNT_DEFAULT = 10;
+
+const START: KeyPosition = { slot: 0 as Slot, place: 0 };
+
+interface ScanOptions {
+  readonly from: KeyPosition;
+  readonly pattern: Uint8Array | undefined;
+  readonly count: number;
+  /** The TYPE option. */
+  readonly kind: string | undefined;
+}
+
+/** Handles SCAN. `uptimeMs` is a monotonic clock. */
+export function scan(
+  args: readonly Uint8Array[],
+  client: KeyspaceClient,
+  node: NodeApi,
+  uptimeMs: () => number,
+): Reply | AsyncReply {
+  const options = scanOptions(args);
+  if ("type" in options) return options;
+  const { pattern, count, kind } = options;
+  const until = uptimeMs() + SCAN_MS;
+  const keys: Uint8Array[] = [];
+  let examined = 0;
+  let bytes = 0;
+  let reads = 0;
+  let gone = false;
+  const later = new AsyncReply(() => {
+    gone = true;
+  });
+  const take = (ranges: readonly ShardSlots[], found: readonly Uint8Array[], next: KeyPosition | undefined): void => {
+    for (const key of found) {
+      bytes += key.length;
+      keys.push(key);
+    }
+    const enough = examined >= count || bytes >= SCAN_BYTES_MAX || reads >= SCAN_READS_MAX;
+    if (next === undefined || enough || uptimeMs() >= until) return later.complete(cursorAndKeys(next, keys));
+    readOn(ranges, next);
+  };
+  const readOn = (ranges: readonly ShardSlots[], from: KeyPosition): void => {
+    const keysMax = Math.min(count - examined, KEY_PAGE_KEYS_MAX);
+    const asked = readKeys(client, node, ranges, { from, keysMax, pattern }, (page) => {
+      if (gone) return;
+      if ("type" in page) return later.complete(page);
+      reads += 1;
+      examined += page.examined;
+      if (kind === undefined) return take(ranges, page.keys, page.next);
+      keysOfType(client, node, page.keys, kind, (found) => {
+        if (gone) return;
+        if ("type" in found) later.complete(found);
+        else take(ranges, found, page.next);
+      });
+    });
+    if (!asked) later.complete(cursorAndKeys(undefined, keys));
+  };
+  slotsToRead(client, node, (ranges) => {
+    if ("type" in ranges) later.complete(ranges);
+    else if (!gone) readOn(ranges, options.from);
+  });
+  return later;
+}
+
+const cursorAndKeys = (next: KeyPosition | undefined, keys: readonly Uint8Array[]): Reply =>
+  array([bulkText(next === undefined ? "0" : String(next.place * SLOT_COUNT + next.slot)), array(keys.map(bulk))]);
+
+function scanOptions(args: readonly Uint8Array[]): ScanOptions | Reply {
+  const from = positionOf(args[0] as Uint8Array);
+  if (from === undefined) return INVALID_CURSOR;
+  let pattern: Uint8Array | undefined;
+  let count = COUNT_DEFAULT;
+  let kind: string | undefined;
+  for (let at = 1; at < args.length; at += 2) {
+    const value = args[at + 1];
+    if (value === undefined) return SYNTAX_ERROR;
+    switch (word(args[at] as Uint8Array)) {
+      case "count": {
+        const given = parseInt64(value);
+        if (given === undefined) return NOT_AN_INTEGER;
+        if (given < 1n) return SYNTAX_ERROR;
+        count = Number(given);
+        break;
+      }
+      case "match":
+        if (value.length > PATTERN_BYTES_MAX) return PATTERN_TOO_LONG;
+        // Copy the pattern, because it is sent with every read.
+        pattern = value.slice();
+        break;
+      case "type":
+        kind = word(value);
+        break;
+      default:
+        return SYNTAX_ERROR;
+    }
+  }
+  return { from, pattern, count, kind };
+}
+
+const CURSOR = /^\d{1,20}$/;
+const CURSOR_END = 2n ** 64n;
+
+/**
+ * Returns undefined for an invalid cursor. A cursor that this cluster did not issue starts at the beginning of its
+ * slot.
+ */
+function positionOf(bytes: Uint8Array): KeyPosition | undefined {
+  const text = bytes.length <= 20 ? latin1(bytes) : "";
+  if (!CURSOR.test(text)) return undefined;
+  const cursor = BigInt(text);
+  if (cursor >= CURSOR_END) return undefined;
+  if (cursor === 0n) return START;
+  const place = cursor / BigInt(SLOT_COUNT);
+  return { slot: Number(cursor % BigInt(SLOT_COUNT)) as Slot, place: place < CURSOR_IDS_END ? Number(place) : 0 };
+}

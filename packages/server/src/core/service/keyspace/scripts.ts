@@ -1,0 +1,74 @@
+import type { Slot } from "../../base/index.ts";
+import {
+  AsyncReply,
+  array,
+  err,
+  errorReply,
+  integer,
+  type NodeHandlers,
+  OK,
+  type Reply,
+  SYNTAX_ERROR,
+  scripts,
+  word,
+} from "../../execution/commands/index.ts";
+import type { NodeApi } from "../../node/index.ts";
+import { failureOf } from "./failure.ts";
+import { errorAmong, sendToShard, sendToShards, shardsOf, slotsFor } from "./shards.ts";
+
+const BAD_FLUSH = err("SCRIPT FLUSH only support SYNC|ASYNC option");
+const NOT_BUSY = errorReply("NOTBUSY", "No scripts in execution right now.");
+const AGAIN = "Send the command again to apply it to all shards.";
+/** SCRIPT covers all shards even on the cluster port, because EVALSHA runs wherever its keys are. */
+const EVERYWHERE = { redirect: false, stale: false } as const;
+
+/** Returns the handlers of SCRIPT. Each shard has its own script cache, so they go to all shards. */
+export function scriptHandlers(node: NodeApi): NodeHandlers<unknown> {
+  const shards = (): ReturnType<typeof shardsOf> => shardsOf(slotsFor(EVERYWHERE, node));
+  return {
+    "script|load": (args) => {
+      const later = new AsyncReply();
+      sendToShards(EVERYWHERE, node, scripts.load, args, shards(), (replies) => {
+        const [sha] = replies.values();
+        later.complete(failureOf(scripts.load, replies, "some shards have the script", AGAIN) ?? (sha as Reply));
+      });
+      return later;
+    },
+    "script|flush": ([mode, ...rest]) => {
+      if (rest.length > 0 || (mode !== undefined && !["async", "sync"].includes(word(mode)))) return BAD_FLUSH;
+      const later = new AsyncReply();
+      sendToShards(EVERYWHERE, node, scripts.flush, [], shards(), (replies) => {
+        later.complete(failureOf(scripts.flush, replies, "some shards have flushed their scripts", AGAIN) ?? OK);
+      });
+      return later;
+    },
+    "script|exists": (args) => {
+      const later = new AsyncReply();
+      sendToShards(EVERYWHERE, node, scripts.exists, args, shards(), (replies) => {
+        later.complete(errorAmong(replies) ?? everywhere(args.length, [...replies.values()]));
+      });
+      return later;
+    },
+    "sherd.scripts": (args) => {
+      if (args.length > 1) return SYNTAX_ERROR;
+      // All shards have the same scripts, so one shard is enough.
+      const later = new AsyncReply();
+      sendToShard(EVERYWHERE, node, scripts.kept, 0 as Slot, args, (reply) => later.complete(reply));
+      return later;
+    },
+    // A script runs to completion before the node handles another command, and it stops by itself at its limit.
+    "script|kill": () => NOT_BUSY,
+  };
+}
+
+/** A script exists only if every shard has it, because EVALSHA may run on any of them. */
+const everywhere = (count: number, replies: readonly Reply[]): Reply =>
+  array(
+    Array.from({ length: count }, (_, at) => {
+      const has = replies.every((reply) => {
+        const item = reply.type === "array" ? reply.items[at] : undefined;
+        return item?.type === "integer" && item.value === 1;
+      });
+      return integer(has ? 1 : 0);
+    }),
+  );

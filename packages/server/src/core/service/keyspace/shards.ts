@@ -1,0 +1,119 @@
+import { type GroupId, inDatabase, type Slot } from "../../base/index.ts";
+import type { CommandSpec, ErrorReply, Reply } from "../../execution/commands/index.ts";
+import { SHARD_KEYS } from "../../execution/state-machine/index.ts";
+import type { NodeApi } from "../../node/index.ts";
+
+/** A range of consecutive slots that one shard owns. */
+export interface ShardSlots {
+  readonly group: GroupId;
+  readonly from: Slot;
+  readonly to: Slot;
+}
+
+/** Determines which shards a command on the whole keyspace covers. */
+export interface KeyScope {
+  /** If true, the command covers the shards that this node leads. Otherwise it covers the whole cluster. */
+  readonly redirect: boolean;
+}
+
+/** The client on whose behalf a handler sends requests to the shards. */
+export interface KeyspaceClient extends KeyScope {
+  /** Any replica may serve the client's reads. */
+  readonly stale: boolean;
+  /** The default is 0. */
+  readonly database?: number;
+  /** Records that the client wrote to this shard, so that WAIT includes it. */
+  wrote?(group: GroupId): void;
+}
+
+/**
+ * Returns the slots in scope, in ascending order. For cluster clients, which ask every node, shards that another node
+ * leads are left out. A shard without a leader is included: otherwise every node would skip it and reply OK.
+ */
+export function slotsFor({ redirect }: KeyScope, node: NodeApi): ShardSlots[] {
+  const ranges: ShardSlots[] = [];
+  for (const { group, slots } of node.map.shards) {
+    const leader = node.leaderOf(group)?.node;
+    if (redirect && leader !== undefined && leader !== node.id && node.isUp(leader)) continue;
+    for (const { from, to } of slots) ranges.push({ group, from: from as Slot, to: to as Slot });
+  }
+  return ranges.sort((left, right) => left.from - right.from);
+}
+
+/**
+ * Like `slotsFor`, for reads, where two nodes must not both report a shard. This function waits until each shard has a
+ * leader, and leaves the shard out if that is another node. `done` may be called synchronously. It gets an error if no
+ * leader is found.
+ */
+export function slotsToRead(
+  scope: KeyScope,
+  node: NodeApi,
+  done: (ranges: readonly ShardSlots[] | ErrorReply) => void,
+): void {
+  const ranges = slotsFor(scope, node);
+  const undecided = shardsOf(scope.redirect ? ranges.filter(({ group }) => !leads(node, group)) : []);
+  const elsewhere = new Set<GroupId>();
+  let open = undecided.size;
+  let failed: ErrorReply | undefined;
+  const finish = (): void => done(failed ?? ranges.filter(({ group }) => !elsewhere.has(group)));
+  if (open === 0) return finish();
+  for (const [group, slot] of undecided) {
+    // This read is only a probe: it shows whether this node serves the shard.
+    const complete = (reply: Reply): void => {
+      if (reply.type === "error" && reply.kind === "MOVED") elsewhere.add(group);
+      else if (reply.type === "error") failed ??= reply;
+      open -= 1;
+      if (open === 0) finish();
+    };
+    node.execute({ spec: SHARD_KEYS, args: [], slot, redirect: true, stale: false, complete });
+  }
+}
+
+const leads = (node: NodeApi, group: GroupId): boolean => node.leaderOf(group)?.node === node.id;
+
+/** Returns one slot of each shard, by which requests are routed to that shard. */
+export function shardsOf(ranges: readonly ShardSlots[]): Map<GroupId, Slot> {
+  const shards = new Map<GroupId, Slot>();
+  for (const { group, from } of ranges) if (!shards.has(group)) shards.set(group, from);
+  return shards;
+}
+
+/** Sends a request to a shard's leader, on any node. It completes within a bounded time, possibly synchronously. */
+export function sendToShard(
+  { stale, database = 0 }: KeyspaceClient,
+  node: NodeApi,
+  spec: CommandSpec,
+  slot: Slot,
+  args: readonly Uint8Array[],
+  complete: (reply: Reply) => void,
+): void {
+  // Never redirect: this request is part of a command that the client sent to the right node.
+  node.execute({ spec, args, slot: inDatabase(database, slot), redirect: false, stale, complete });
+}
+
+/** Sends a request to all these shards concurrently, and calls `done` when all have replied. */
+export function sendToShards(
+  client: KeyspaceClient,
+  node: NodeApi,
+  spec: CommandSpec,
+  args: readonly Uint8Array[] | ((group: GroupId) => readonly Uint8Array[]),
+  shards: ReadonlyMap<GroupId, Slot>,
+  done: (replies: ReadonlyMap<GroupId, Reply>) => void,
+): void {
+  const replies = new Map<GroupId, Reply>();
+  const finishIfComplete = (): void => {
+    if (replies.size === shards.size) done(replies);
+  };
+  for (const [group, slot] of shards) {
+    sendToShard(client, node, spec, slot, typeof args === "function" ? args(group) : args, (reply) => {
+      replies.set(group, reply);
+      finishIfComplete();
+    });
+  }
+  if (shards.size === 0) finishIfComplete();
+}
+
+export function errorAmong(replies: ReadonlyMap<GroupId, Reply>): ErrorReply | undefined {
+  for (const reply of replies.values()) if (reply.type === "error") return reply;
+  return undefined;
+}

@@ -1,0 +1,164 @@
+import { keySlot } from "@sherd/client/protocol";
+import {
+  CHANNEL_BYTES_MAX,
+  Glob,
+  latin1,
+  latin1Bytes,
+  REPLY_BYTES_MAX,
+  type Slot,
+  slot as toSlot,
+  utf8Bytes,
+} from "../../base/index.ts";
+import {
+  bulk,
+  crossSlot,
+  err,
+  integer,
+  NIL,
+  type NodeHandler,
+  type NodeHandlers,
+  type Reply,
+  wrongForm,
+} from "../../execution/commands/index.ts";
+import { movedTo, type NodeApi } from "../../node/index.ts";
+import { nameTooLong, type PubSub } from "./pubsub.ts";
+import { type Receiver, Subscriber, type SubscriptionKind } from "./subscriber.ts";
+
+const MIB = 1024 * 1024;
+/**
+ * The maximum number of comparisons for one PUBSUB CHANNELS. It takes some tens of milliseconds, and is enough for
+ * 100,000 channels of 40 characters.
+ */
+const CHANNELS_STEPS_MAX: number = 4 * MIB;
+
+/** The client that sends a pub/sub command. */
+export interface PubSubClient extends Receiver {
+  /** The client has disconnected. */
+  readonly closed: boolean;
+  /** The client uses the cluster port, and is redirected to the leader of a shard channel's shard. */
+  readonly redirect: boolean;
+  /** Undefined until the first subscription. */
+  subscriber: Subscriber | undefined;
+}
+
+const TOO_MUCH = err(
+  `the channel names are more than ${REPLY_BYTES_MAX} bytes; use a pattern that matches fewer channels`,
+);
+const TOO_EXPENSIVE = err(
+  "there are too many channels to search for this pattern; use a pattern with * only at the start or end",
+);
+
+const several = (replies: readonly Reply[]): Reply =>
+  replies.length === 1 ? (replies[0] as Reply) : { type: "several", replies };
+
+/** Each channel gets its own reply, which contains the new subscription count. */
+function subscribe(pubsub: PubSub, word: string, kind: SubscriptionKind): NodeHandler<PubSubClient> {
+  const named = utf8Bytes(word);
+  return (args, client) => {
+    // An EXEC continues after its client has disconnected, and such a subscription would never be removed.
+    if (client.closed) return NIL;
+    const names = args.map(latin1);
+    const refusal = pubsub.refusalOf(client.subscriber, kind, names);
+    if (refusal !== undefined) return refusal;
+    client.subscriber ??= new Subscriber(client);
+    const { subscriber } = client;
+    return several(
+      names.map((name, at) => {
+        pubsub.subscribe(subscriber, kind, name);
+        const count = subscriber.count(kind);
+        return { type: "push", items: [bulk(named), bulk(args[at] as Uint8Array), integer(count)] };
+      }),
+    );
+  };
+}
+
+/**
+ * Without arguments, ends all subscriptions of the kind. As in Redis, a name that was not subscribed also gets a reply.
+ */
+function unsubscribe(pubsub: PubSub, word: string, kind: SubscriptionKind): NodeHandler<PubSubClient> {
+  const named = utf8Bytes(word);
+  return (args, { subscriber }) => {
+    const names = args.length > 0 ? args.map(latin1) : [...(subscriber?.names[kind] ?? [])];
+    const after = (name: Reply): Reply => ({
+      type: "push",
+      items: [bulk(named), name, integer(subscriber?.count(kind) ?? 0)],
+    });
+    if (names.length === 0) return after(NIL);
+    return several(
+      names.map((name) => {
+        if (subscriber !== undefined) pubsub.unsubscribe(subscriber, kind, name);
+        return after(bulk(latin1Bytes(name)));
+      }),
+    );
+  };
+}
+
+function publish(pubsub: PubSub, node: NodeApi, sharded: boolean): NodeHandler<PubSubClient> {
+  return (args, client) => {
+    const [channel, message] = args as [Uint8Array, Uint8Array];
+    if (channel.length > CHANNEL_BYTES_MAX) return nameTooLong(channel.length);
+    const moved = sharded ? redirected(node, client, [channel]) : undefined;
+    return moved ?? integer(pubsub.publish(sharded, channel, message));
+  };
+}
+
+/**
+ * Redirects cluster clients to the leader of the channel's shard, as Redis Cluster does. Other clients are served by
+ * this node. Every message reaches all nodes anyway, so the redirect exists only because cluster clients expect it.
+ */
+function redirected(node: NodeApi, { redirect }: PubSubClient, channels: readonly Uint8Array[]): Reply | undefined {
+  if (!redirect) return undefined;
+  const first = channels[0] as Uint8Array;
+  const slot: Slot = toSlot(keySlot(first));
+  for (const channel of channels) {
+    const other = toSlot(keySlot(channel));
+    if (other !== slot) return crossSlot(first, slot, channel, other);
+  }
+  return movedTo(node, slot, node.shardOf(slot));
+}
+
+function channels(pubsub: PubSub, sharded: boolean): NodeHandler<PubSubClient> {
+  return (args) => {
+    if (args.length > 1) return wrongForm("PUBSUB", sharded ? "shardchannels" : "channels");
+    const glob = new Glob(args[0] === undefined ? "*" : latin1(args[0].subarray(0, CHANNEL_BYTES_MAX)));
+    const items: Reply[] = [];
+    let bytes = 0;
+    for (const name of pubsub.channels(sharded)) {
+      if (glob.steps > CHANNELS_STEPS_MAX) return TOO_EXPENSIVE;
+      if (!glob.matches(name)) continue;
+      bytes += name.length;
+      if (bytes > REPLY_BYTES_MAX) return TOO_MUCH;
+      items.push(bulk(latin1Bytes(name)));
+    }
+    return { type: "array", items };
+  };
+}
+
+function numbers(pubsub: PubSub, sharded: boolean): NodeHandler<PubSubClient> {
+  return (args) => ({
+    type: "array",
+    items: args.flatMap((channel) => [bulk(channel), integer(pubsub.subscribersOf(sharded, latin1(channel)))]),
+  });
+}
+
+/** Returns the handlers of the pub/sub commands. */
+export function pubsubHandlers(pubsub: PubSub, node: NodeApi): NodeHandlers<PubSubClient> {
+  const subscribeToShardChannels = subscribe(pubsub, "ssubscribe", "shardChannel");
+  return {
+    psubscribe: subscribe(pubsub, "psubscribe", "pattern"),
+    publish: publish(pubsub, node, false),
+    punsubscribe: unsubscribe(pubsub, "punsubscribe", "pattern"),
+    spublish: publish(pubsub, node, true),
+    ssubscribe: (args, client) => redirected(node, client, args) ?? subscribeToShardChannels(args, client),
+    subscribe: subscribe(pubsub, "subscribe", "channel"),
+    // SUNSUBSCRIBE is never redirected, because the subscription is on this node even if the shard's leader has
+    // changed.
+    sunsubscribe: unsubscribe(pubsub, "sunsubscribe", "shardChannel"),
+    unsubscribe: unsubscribe(pubsub, "unsubscribe", "channel"),
+    "pubsub|channels": channels(pubsub, false),
+    "pubsub|numpat": () => integer(pubsub.patternCount),
+    "pubsub|numsub": numbers(pubsub, false),
+    "pubsub|shardchannels": channels(pubsub, true),
+    "pubsub|shardnumsub": numbers(pubsub, true),
+  };
+}

@@ -1,0 +1,118 @@
+import type { NodeApi } from "../../node/index.ts";
+import type { Subscriber } from "./subscriber.ts";
+
+const KIB = 1024;
+const MIB = 1024 * 1024;
+/**
+ * A subscriber with more unread output than this is disconnected. It is the hard limit of Redis'
+ * `client-output-buffer-limit pubsub`.
+ */
+export const SUBSCRIBER_UNREAD_BYTES_MAX: number = 32 * MIB;
+/** The soft limit: a subscriber that exceeds it for SUBSCRIBER_UNREAD_SOFT_MS is disconnected. */
+export const SUBSCRIBER_UNREAD_BYTES_SOFT: number = 8 * MIB;
+/** How long a subscriber may exceed the soft limit. */
+export const SUBSCRIBER_UNREAD_SOFT_MS = 60_000;
+/** A subscriber is tracked while it has more unread output than this. */
+const SUBSCRIBER_UNREAD_BYTES_WATCHED: number = 64 * KIB;
+/**
+ * The maximum unread output of all tracked subscribers together. Above it, the subscriber with the most is
+ * disconnected.
+ */
+export const SUBSCRIBERS_UNREAD_BYTES_MAX: number = 256 * MIB;
+
+interface Unread {
+  bytes: number;
+  /** The time since which the subscriber has exceeded the soft limit, if it does. */
+  sinceMs: number | undefined;
+}
+
+/**
+ * Enforces the output buffer limits of subscribers: a hard limit, a soft limit, and a limit for all subscribers
+ * together. Slow subscribers are disconnected, so a publisher never waits.
+ */
+export class SubscriberOutputLimits {
+  /** The number of subscribers disconnected since the start of the process. */
+  closed = 0;
+  readonly #node: Pick<NodeApi, "warnRateLimited">;
+  readonly #watched: Map<Subscriber, Unread> = new Map();
+  /** The total unread output of the tracked subscribers, as last measured. */
+  #bytes = 0;
+  #nowMs = 0;
+
+  constructor(node: Pick<NodeApi, "warnRateLimited">) {
+    this.#node = node;
+  }
+
+  get bytes(): number {
+    return this.#bytes;
+  }
+
+  /** Must be called after a message was sent to the subscriber. */
+  pushed(subscriber: Subscriber): void {
+    const bytes = subscriber.receiver.unsentBytes;
+    if (bytes <= SUBSCRIBER_UNREAD_BYTES_WATCHED) return;
+    this.#track(subscriber, bytes);
+    if (bytes > SUBSCRIBER_UNREAD_BYTES_MAX) this.#close(subscriber, "its unread output exceeded the hard limit");
+    while (this.#bytes > SUBSCRIBERS_UNREAD_BYTES_MAX) this.#closeLargest();
+  }
+
+  onTick(nowMs: number): void {
+    this.#nowMs = nowMs;
+    for (const subscriber of this.#watched.keys()) {
+      const { unsentBytes } = subscriber.receiver;
+      if (unsentBytes <= SUBSCRIBER_UNREAD_BYTES_WATCHED) {
+        this.forget(subscriber);
+        continue;
+      }
+      const { sinceMs } = this.#track(subscriber, unsentBytes);
+      if (sinceMs !== undefined && nowMs - sinceMs >= SUBSCRIBER_UNREAD_SOFT_MS) {
+        this.#close(subscriber, "its unread output exceeded the soft limit for too long");
+      }
+    }
+  }
+
+  /** Stops tracking a subscriber that has unsubscribed or caught up. */
+  forget(subscriber: Subscriber): void {
+    const unread = this.#watched.get(subscriber);
+    if (unread === undefined) return;
+    this.#bytes -= unread.bytes;
+    this.#watched.delete(subscriber);
+  }
+
+  #track(subscriber: Subscriber, bytes: number): Unread {
+    let unread = this.#watched.get(subscriber);
+    if (unread === undefined) {
+      unread = { bytes: 0, sinceMs: undefined };
+      this.#watched.set(subscriber, unread);
+    }
+    this.#bytes += bytes - unread.bytes;
+    unread.bytes = bytes;
+    if (bytes <= SUBSCRIBER_UNREAD_BYTES_SOFT) unread.sinceMs = undefined;
+    else unread.sinceMs ??= this.#nowMs;
+    return unread;
+  }
+
+  #closeLargest(): void {
+    let largest: Subscriber | undefined;
+    let most = 0;
+    for (const [subscriber, { bytes }] of this.#watched) {
+      if (bytes <= most) continue;
+      most = bytes;
+      largest = subscriber;
+    }
+    if (largest !== undefined)
+      this.#close(largest, "the unread output of all subscribers exceeded the limit, and this subscriber had the most");
+  }
+
+  #close(subscriber: Subscriber, why: string): void {
+    const { receiver } = subscriber;
+    const unreadBytes = this.#watched.get(subscriber)?.bytes;
+    this.forget(subscriber);
+    this.closed += 1;
+    const fields = { client: receiver.id, name: receiver.name, remote: receiver.socket.remoteAddress };
+    // All slow subscribers share one rate-limit key, so a thousand disconnects produce one log line with a count.
+    const all = { ...fields, why, unreadBytes, closedSinceStart: this.closed };
+    this.#node.warnRateLimited("slow subscriber", "a subscriber that does not read its messages was closed", all);
+    receiver.kill();
+  }
+}

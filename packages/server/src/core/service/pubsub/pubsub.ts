@@ -1,0 +1,223 @@
+import { assert, CHANNEL_BYTES_MAX, Glob, latin1, latin1Bytes } from "../../base/index.ts";
+import { type ErrorReply, err } from "../../execution/commands/index.ts";
+import type { NodeApi } from "../../node/index.ts";
+import { SubscriberOutputLimits } from "./output-limits.ts";
+import { PushedMessage } from "./pushed-message.ts";
+import type { Subscriber, SubscriptionKind } from "./subscriber.ts";
+
+const KIB = 1024;
+const MIB = 1024 * 1024;
+/** The maximum total number of channels, patterns and shard channels of one connection. */
+export const CONNECTION_SUBSCRIPTIONS_MAX = 16_384;
+/** The maximum memory of all subscriptions of a node. */
+const SUBSCRIPTIONS_BYTES_MAX: number = 128 * MIB;
+/** The memory of a subscription in addition to its name: an entry in each of two maps. */
+const SUBSCRIPTION_OVERHEAD_BYTES = 200;
+/**
+ * The maximum number of comparisons for matching one message, local or remote, against all patterns of a node. It
+ * corresponds to one or two milliseconds. A pattern costs its length, plus `Glob.searchBytes` times the length of a
+ * channel, plus an overhead.
+ */
+export const PATTERNS_STEPS_MAX: number = 512 * KIB;
+/** The fixed cost of matching one pattern, expressed in comparisons. */
+const PATTERN_OVERHEAD_STEPS = 16;
+/**
+ * If the patterns cost more than this (30 microseconds) per message, PUBLISH goes through admission control, as INFO
+ * does.
+ */
+const PUBLISH_FAST_STEPS_MAX: number = 8 * KIB;
+
+interface Pattern {
+  readonly glob: Glob;
+  readonly bytes: Uint8Array;
+  readonly subscribers: Set<Subscriber>;
+}
+
+const KINDS: readonly SubscriptionKind[] = ["channel", "pattern", "shardChannel"];
+
+export const nameTooLong = (length: number): ErrorReply =>
+  err(`the name of a channel is ${length} bytes long; at most ${CHANNEL_BYTES_MAX} are allowed`);
+const TOO_MANY = err(
+  `a connection has at most ${CONNECTION_SUBSCRIPTIONS_MAX} subscriptions; open another, or subscribe to a pattern`,
+);
+const NODE_FULL = err("this node has as many subscriptions as it can hold; use fewer subscriptions, or another node");
+const PATTERNS_FULL = err(
+  "this node has as many patterns as it can match messages against; use fewer patterns, or patterns with * only at the start or end",
+);
+
+/** The subscriptions of all connections of a node. Names are decoded as latin1. */
+export class PubSub {
+  readonly unread: SubscriberOutputLimits;
+  readonly #node: NodeApi;
+  readonly #channels: Map<string, Set<Subscriber>> = new Map();
+  readonly #patterns: Map<string, Pattern> = new Map();
+  readonly #shardChannels: Map<string, Set<Subscriber>> = new Map();
+  /** The memory of all subscriptions. */
+  #bytes = 0;
+  /** The worst-case cost of matching one message against all patterns. */
+  #patternSteps = 0;
+
+  constructor(node: NodeApi) {
+    this.#node = node;
+    this.unread = new SubscriberOutputLimits(node);
+    node.onPublished(({ sharded, channel, message }) => void this.#deliver(sharded, channel, message));
+    node.onTick((nowMs) => {
+      this.unread.onTick(nowMs);
+      return undefined;
+    });
+  }
+
+  // --- for INFO and PUBSUB
+
+  get channelCount(): number {
+    return this.#channels.size;
+  }
+
+  get patternCount(): number {
+    return this.#patterns.size;
+  }
+
+  /** Whether matching a message against the patterns may take much longer than sending it. */
+  get publishIsSlow(): boolean {
+    return this.#patternSteps > PUBLISH_FAST_STEPS_MAX;
+  }
+
+  get shardChannelCount(): number {
+    return this.#shardChannels.size;
+  }
+
+  /** Returns the channels that have subscribers, not counting pattern subscriptions. */
+  channels(sharded: boolean): IterableIterator<string> {
+    return (sharded ? this.#shardChannels : this.#channels).keys();
+  }
+
+  /** Returns the number of subscribers of a channel, not counting pattern subscriptions. */
+  subscribersOf(sharded: boolean, channel: string): number {
+    return (sharded ? this.#shardChannels : this.#channels).get(channel)?.size ?? 0;
+  }
+
+  // --- subscriptions
+
+  /** Returns an error if subscribing to all these names would exceed a limit. */
+  refusalOf(
+    subscriber: Subscriber | undefined,
+    kind: SubscriptionKind,
+    names: readonly string[],
+  ): ErrorReply | undefined {
+    const longest = names.find((name) => name.length > CHANNEL_BYTES_MAX);
+    if (longest !== undefined) return nameTooLong(longest.length);
+    const own = subscriber?.names[kind];
+    const added = own === undefined ? names : names.filter((name) => !own.has(name));
+    if ((subscriber?.total ?? 0) + added.length > CONNECTION_SUBSCRIPTIONS_MAX) return TOO_MANY;
+    if (added.reduce((bytes, name) => bytes + costOf(name), this.#bytes) > SUBSCRIPTIONS_BYTES_MAX) return NODE_FULL;
+    return kind === "pattern" ? this.#refusalOfPatterns(added) : undefined;
+  }
+
+  #refusalOfPatterns(patterns: readonly string[]): ErrorReply | undefined {
+    let steps = this.#patternSteps;
+    for (const pattern of patterns) if (!this.#patterns.has(pattern)) steps += stepsOf(pattern, new Glob(pattern));
+    return steps > PATTERNS_STEPS_MAX ? PATTERNS_FULL : undefined;
+  }
+
+  /** The caller must have checked the limits with `refusalOf`. */
+  subscribe(subscriber: Subscriber, kind: SubscriptionKind, name: string): void {
+    const own = subscriber.names[kind];
+    if (own.has(name)) return;
+    own.add(name);
+    this.#bytes += costOf(name);
+    this.#subscribersFor(kind, name).add(subscriber);
+  }
+
+  /** Does nothing if there is no such subscription. */
+  unsubscribe(subscriber: Subscriber, kind: SubscriptionKind, name: string): void {
+    if (!subscriber.names[kind].delete(name)) return;
+    this.#bytes -= costOf(name);
+    if (kind === "pattern") return this.#leavePattern(subscriber, name);
+    const map = kind === "channel" ? this.#channels : this.#shardChannels;
+    const subscribers = map.get(name);
+    assert(subscribers?.delete(subscriber) === true, "a subscriber is in the set of what it listens to");
+    if (subscribers.size === 0) map.delete(name);
+  }
+
+  /** Ends all subscriptions of a connection, on RESET or disconnect. */
+  end(subscriber: Subscriber): void {
+    for (const kind of KINDS) {
+      for (const name of subscriber.names[kind]) this.unsubscribe(subscriber, kind, name);
+    }
+    this.unread.forget(subscriber);
+  }
+
+  #subscribersFor(kind: SubscriptionKind, name: string): Set<Subscriber> {
+    if (kind === "pattern") return this.#pattern(name).subscribers;
+    const map = kind === "channel" ? this.#channels : this.#shardChannels;
+    let subscribers = map.get(name);
+    if (subscribers === undefined) {
+      subscribers = new Set();
+      map.set(name, subscribers);
+    }
+    return subscribers;
+  }
+
+  #pattern(name: string): Pattern {
+    let pattern = this.#patterns.get(name);
+    if (pattern === undefined) {
+      pattern = { glob: new Glob(name), bytes: latin1Bytes(name), subscribers: new Set() };
+      this.#patterns.set(name, pattern);
+      this.#patternSteps += stepsOf(name, pattern.glob);
+    }
+    return pattern;
+  }
+
+  #leavePattern(subscriber: Subscriber, name: string): void {
+    const pattern = this.#patterns.get(name);
+    assert(pattern?.subscribers.delete(subscriber) === true, "a subscriber is in the set of what it listens to");
+    if (pattern.subscribers.size > 0) return;
+    this.#patterns.delete(name);
+    this.#patternSteps -= stepsOf(name, pattern.glob);
+  }
+
+  // --- messages
+
+  /** Sends the message to the subscribers on all nodes. Returns the number of matching subscriptions on this node. */
+  publish(sharded: boolean, channel: Uint8Array, message: Uint8Array): number {
+    this.#node.publish({ sharded, channel, message });
+    return this.#deliver(sharded, channel, message);
+  }
+
+  /** `channel` and `message` may be views of a buffer that is reused, so they are copied. */
+  #deliver(sharded: boolean, channel: Uint8Array, message: Uint8Array): number {
+    const byName = sharded ? this.#shardChannels : this.#channels;
+    if (byName.size === 0 && (sharded || this.#patterns.size === 0)) return 0;
+    const name = latin1(channel);
+    const subscribers = byName.get(name);
+    let own: Uint8Array | undefined;
+    let received = 0;
+    if (subscribers !== undefined) {
+      own = message.slice();
+      received += this.#push(subscribers, new PushedMessage(sharded ? "smessage" : "message", channel.slice(), own));
+    }
+    if (sharded) return received;
+    for (const pattern of this.#patterns.values()) {
+      if (!pattern.glob.matches(name)) continue;
+      own ??= message.slice();
+      received += this.#push(pattern.subscribers, new PushedMessage("pmessage", pattern.bytes, channel.slice(), own));
+    }
+    return received;
+  }
+
+  #push(subscribers: ReadonlySet<Subscriber>, message: PushedMessage): number {
+    const count = subscribers.size;
+    // A slow subscriber may be disconnected and removed from the set during this loop, which is safe for a `Set`.
+    for (const subscriber of subscribers) {
+      subscriber.receiver.push(message);
+      this.unread.pushed(subscriber);
+    }
+    return count;
+  }
+}
+
+const costOf = (name: string): number => name.length + SUBSCRIPTION_OVERHEAD_BYTES;
+
+/** Returns the worst-case cost of matching one message against the pattern. */
+const stepsOf = (name: string, { searchBytes }: Glob): number =>
+  PATTERN_OVERHEAD_STEPS + name.length + searchBytes * CHANNEL_BYTES_MAX;

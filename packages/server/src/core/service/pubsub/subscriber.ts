@@ -1,0 +1,83 @@
+import {
+  arityFits,
+  type CommandSpec,
+  type ErrorReply,
+  err,
+  findSubcommand,
+  wrongArity,
+} from "../../execution/commands/index.ts";
+import type { RespVersion } from "../../execution/resp/index.ts";
+import type { PushedMessage } from "./pushed-message.ts";
+
+/** The kinds of subscription. Each kind has its own namespace. */
+export type SubscriptionKind = "channel" | "pattern" | "shardChannel";
+
+/** The connection of a subscriber. */
+export interface Receiver {
+  readonly id: number;
+  readonly name: string;
+  readonly resp: RespVersion;
+  readonly socket: { readonly remoteAddress: string };
+  /** The bytes of output that the kernel has not accepted yet. */
+  readonly unsentBytes: number;
+  push(message: PushedMessage): void;
+  /** Closes the connection immediately, which ends its subscriptions. */
+  kill(): void;
+}
+
+const ALLOWED: ReadonlySet<string> = new Set([
+  "psubscribe",
+  "punsubscribe",
+  "ssubscribe",
+  "subscribe",
+  "sunsubscribe",
+  "unsubscribe",
+  "ping",
+  "quit",
+  "reset",
+]);
+
+/** One connection's subscriptions. */
+export class Subscriber {
+  readonly receiver: Receiver;
+  /** The subscribed names of each kind, decoded as latin1, in the order of subscription. */
+  readonly names: Readonly<Record<SubscriptionKind, Set<string>>> = {
+    channel: new Set(),
+    pattern: new Set(),
+    shardChannel: new Set(),
+  };
+
+  constructor(receiver: Receiver) {
+    this.receiver = receiver;
+  }
+
+  get total(): number {
+    return this.names.channel.size + this.names.pattern.size + this.names.shardChannel.size;
+  }
+
+  /** The count in a subscription reply. Channels and patterns are counted together, and shard channels separately. */
+  count(kind: SubscriptionKind): number {
+    const { channel, pattern, shardChannel } = this.names;
+    return kind === "shardChannel" ? shardChannel.size : channel.size + pattern.size;
+  }
+
+  /**
+   * A subscribed RESP2 client may send only the `ALLOWED` commands, because it cannot tell other replies from messages.
+   */
+  get restricted(): boolean {
+    return this.receiver.resp === 2 && this.total > 0;
+  }
+
+  /** Returns an error if the client may not send this command while it is subscribed. */
+  refusalOf(spec: CommandSpec | undefined, args: readonly Uint8Array[]): ErrorReply | undefined {
+    if (!this.restricted || spec === undefined || ALLOWED.has(spec.name)) return undefined;
+    const [first] = args;
+    const named = spec.subcommands === undefined || first === undefined ? spec : findSubcommand(spec, first);
+    // An unknown subcommand or a wrong number of arguments gets its usual error.
+    if (named === undefined) return undefined;
+    if (!arityFits(named, args.length)) return wrongArity(named.name);
+    return err(
+      `Can't execute '${named.name}': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET are allowed in this context`,
+    );
+  }
+}

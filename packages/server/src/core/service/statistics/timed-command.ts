@@ -1,0 +1,29 @@
+import type { CommandSpec, Reply } from "../../execution/commands/index.ts";
+import type { CommandStatistics } from "./command-statistics.ts";
+
+/** The client that sent a command, as SLOWLOG shows it. */
+export interface Sender {
+  readonly socket: { readonly remoteAddress: string };
+  /** The name set with CLIENT SETNAME. */
+  readonly name: string;
+}
+
+/** What the slow log needs to know about a command. */
+export interface TimedCommand {
+  readonly spec: CommandSpec;
+  /** Excludes the names of the command and of its subcommand. */
+  readonly args: readonly Uint8Array[];
+  readonly owner: Sender;
+}
+
+/** A command that is executed by a shard. */
+export interface TimedRequest extends TimedCommand {
+  /** The value that `CommandTimer.arrivalUs` returned. */
+  readonly arrivedUs: number;
+  /** Undefined while the command is running again because its first reply was discarded. */
+  readonly reply: Reply | undefined;
+  /** True if the command has been counted, or will be at the end of this iteration. */
+  counted: boolean;
+  /** Records the command and its reply in the statistics. */
+  count(statistics: CommandStatistics, durationUs: number): void;
+}

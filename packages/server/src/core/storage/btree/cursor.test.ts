@@ -1,0 +1,45 @@
+import { expect, test } from "vitest";
+import { type Slot, slot } from "../../base/index.ts";
+import { PageMissing, TreeValue } from "./index.ts";
+
+test("a scan over pages that are not in memory restarts only a few times, not once per leaf or parent", () => {
+  const shapes = [{ keyBytes: 0, leafBytes: 256 }];
+  const none = new Uint8Array(0);
+  const value = new TreeValue(shapes, undefined, { page: () => undefined, newValue: () => 1 }, slot(0));
+  const tree = value.tree(0);
+  for (let i = 0; i < 40_000; i += 1) {
+    tree.seekAt(i);
+    tree.insert(none, none, new Uint8Array(20));
+  }
+  const { payload: saved, pages } = value.save();
+  const payload = saved.slice();
+  const there = new Set<number>();
+  const missing = new Set<number>();
+  const page = (number: number): Uint8Array | undefined => {
+    if (there.has(number)) return pages.get(number) as Uint8Array;
+    missing.add(number);
+    return undefined;
+  };
+  const store = { page: (_slot: Slot, _value: number, number: number) => page(number), newValue: () => 1 };
+  const walk = (): number => {
+    const found = new TreeValue(shapes, payload, store, slot(0)).tree(0);
+    let members = 0;
+    for (let isResident = found.seekAt(0); isResident; isResident = found.next()) members += 1;
+    return members;
+  };
+  let starts = 0;
+  let members = 0;
+  while (members === 0) {
+    starts += 1;
+    try {
+      members = walk();
+    } catch (error) {
+      if (!(error instanceof PageMissing)) throw error;
+      for (const number of missing) there.add(number);
+      missing.clear();
+    }
+  }
+  expect(members).toBe(40_000);
+  expect(pages.size).toBeGreaterThan(3_000);
+  expect(starts).toBeLessThan(20);
+});

@@ -1,0 +1,435 @@
+import { EMPTY_BYTES, u16At } from "../../base/index.ts";
+import {
+  bodyAt,
+  childAt,
+  compareInline,
+  type EntryShape,
+  entriesOf,
+  HEAD_BYTES,
+  inlineTailBytes,
+  inlineValue,
+  levelOf,
+  membersBefore,
+  overflowBytesOf,
+  overflowPageAt,
+  slotAt,
+  slotBytesOf,
+  subtreeCountAt,
+  tailAt,
+  valueAt,
+  valueLengthAt,
+  valueStart,
+} from "./page.ts";
+import { copyOf } from "./page-allocator.ts";
+
+/** The access to a collection's pages that a cursor needs. */
+export interface Pages {
+  /** True if the page is in memory. Otherwise the page is queued for fetching. */
+  has(number: number): boolean;
+  /** Throws `PageMissing`, which aborts the command, if the page is not in memory. */
+  read(number: number): Uint8Array;
+  missing(): never;
+}
+
+/**
+ * The layout of a tree. It is part of the replicated semantics: replicas must agree on which pages a command touches.
+ */
+export interface Shape extends EntryShape {
+  /** The maximum size of a leaf. */
+  readonly leafBytes: number;
+}
+
+/** The maximum size of an inner page. */
+export const INNER_BYTES = 4096;
+
+const LEAVES_AHEAD_MIN = 4;
+
+/** A cursor over a B+tree. The `seek` methods position the cursor. A change to the tree invalidates the position. */
+export abstract class Cursor<From extends Pages = Pages> {
+  protected readonly pages: From;
+  protected readonly shape: Shape;
+  /**
+   * The root's page number never changes. While the root is a leaf, it is stored inline in the collection's head row.
+   */
+  protected readonly rootNumber: number;
+  root: Uint8Array;
+  count: number;
+  /** The path from the root to the cursor's position: the page number, the page and the entry index at each depth. */
+  protected readonly numbers: number[] = [0, 0, 0, 0];
+  protected readonly path: Uint8Array[] = [EMPTY_BYTES, EMPTY_BYTES, EMPTY_BYTES, EMPTY_BYTES];
+  protected readonly at: number[] = [0, 0, 0, 0];
+  protected depth = 0;
+  /** True if the last `seek` found an exact match. */
+  found = false;
+  /** Set by `locate`. */
+  page: Uint8Array = EMPTY_BYTES;
+  keyFrom = 0;
+  tailFrom = 0;
+  valueFrom = 0;
+  end = 0;
+  /** The number of leaves that `next`, `previous` and `follow` have visited. It determines how far to read ahead. */
+  #leaves = 0;
+  /** True while `follow` seeks to another leaf, which enables read-ahead. */
+  #isAhead = false;
+
+  constructor(pages: From, shape: Shape, rootNumber: number, root: Uint8Array, count: number) {
+    this.pages = pages;
+    this.shape = shape;
+    this.rootNumber = rootNumber;
+    this.root = root;
+    this.count = count;
+  }
+
+  /** Reuses the cursor for another tree of the same shape. */
+  protected begin(root: Uint8Array, count: number): void {
+    this.root = root;
+    this.count = count;
+    this.#leaves = 0;
+  }
+
+  protected pageOf(number: number): Uint8Array {
+    return number === this.rootNumber ? this.root : this.pages.read(number);
+  }
+
+  /** Like `pageOf`, for searches by key, which do not need current element counts. */
+  protected searched(number: number): Uint8Array {
+    return this.pageOf(number);
+  }
+
+  /** Returns the page at this depth of the path, with any later changes to its element counts. */
+  protected pageAt(depth: number): Uint8Array {
+    return this.path[depth] as Uint8Array;
+  }
+
+  /** Compares an entry with a key and tail. Returns a negative number, 0 or a positive number. */
+  protected compare(page: Uint8Array, entry: number, key: Uint8Array, tail: Uint8Array): number {
+    const slot = slotAt(page, entry);
+    for (let i = 0; i < this.shape.keyBytes; i += 1) {
+      const difference = (page[slot + i] as number) - (key[i] as number);
+      if (difference !== 0) return difference;
+    }
+    return this.#compareTail(page, entry, tail);
+  }
+
+  /** Compares the current element's key with `key`. */
+  compareKey(key: Uint8Array): number {
+    const page = this.path[this.depth] as Uint8Array;
+    const slot = slotAt(page, this.at[this.depth] as number);
+    for (let i = 0; i < key.length; i += 1) {
+      const difference = (page[slot + i] as number) - (key[i] as number);
+      if (difference !== 0) return difference;
+    }
+    return 0;
+  }
+
+  /** Compares the current element with that of another cursor, whose tree must have the same ordering. */
+  compareWith(other: Cursor): number {
+    return this.#compareWith(this.path[this.depth] as Uint8Array, this.at[this.depth] as number, other);
+  }
+
+  #compareWith(page: Uint8Array, entry: number, other: Cursor): number {
+    const otherPage = other.path[other.depth] as Uint8Array;
+    const slot = slotAt(page, entry);
+    const otherSlot = slotAt(otherPage, other.at[other.depth] as number);
+    for (let i = 0; i < this.shape.keyBytes; i += 1) {
+      const difference = (page[slot + i] as number) - (otherPage[otherSlot + i] as number);
+      if (difference !== 0) return difference;
+    }
+    return this.#compareTail(page, entry, other.tail);
+  }
+
+  /**
+   * Binary search: returns the first entry that is not less than the key and tail. Sets `found` if the entry is equal.
+   */
+  protected lower(page: Uint8Array, key: Uint8Array, tail: Uint8Array): number {
+    const { keyBytes } = this.shape;
+    const slotBytes = slotBytesOf(page);
+    let low = 0;
+    let high = entriesOf(page);
+    this.found = false;
+    while (low < high) {
+      const middle = (low + high) >>> 1;
+      const slot = HEAD_BYTES + middle * slotBytes;
+      let order = 0;
+      for (let i = 0; i < keyBytes && order === 0; i += 1) order = (page[slot + i] as number) - (key[i] as number);
+      if (order === 0) order = this.#compareTail(page, middle, tail);
+      if (order === 0) {
+        this.found = true;
+        return middle;
+      }
+      if (order < 0) low = middle + 1;
+      else high = middle;
+    }
+    return low;
+  }
+
+  #compareTail(page: Uint8Array, entry: number, tail: Uint8Array): number {
+    const order = compareInline(page, bodyAt(page, entry), tail);
+    if (order !== undefined) return order;
+    const whole = tailAt(page, entry, this.pages);
+    const common = Math.min(whole.length, tail.length);
+    for (let i = 0; i < common; i += 1) {
+      const difference = (whole[i] as number) - (tail[i] as number);
+      if (difference !== 0) return difference;
+    }
+    return whole.length - tail.length;
+  }
+
+  /** Moves to the first element that is not less than the key and tail. Returns true if the element is equal. */
+  seek(key: Uint8Array, tail: Uint8Array): boolean {
+    let number = this.rootNumber;
+    for (let depth = 0; ; depth += 1) {
+      const page = this.searched(number);
+      let entry = this.lower(page, key, tail);
+      const isLeaf = levelOf(page) === 0;
+      if (!isLeaf && !this.found && entry > 0) entry -= 1;
+      this.#enter(depth, number, page, entry);
+      if (isLeaf) return this.found;
+      number = childAt(page, entry);
+      if (this.#isAhead && !this.#isResident(number)) this.#readAheadAndAbort(depth, 1);
+    }
+  }
+
+  /**
+   * Advances to the first element that is not less than the current element of `other`, whose tree must have the same
+   * ordering. Returns true if the elements are equal. The tree must not have changed since the cursor was last
+   * positioned.
+   */
+  follow(other: Cursor): boolean {
+    const leaf = this.path[this.depth];
+    const entries = leaf === undefined ? 0 : entriesOf(leaf);
+    if (leaf === undefined || entries === 0 || this.#compareWith(leaf, entries - 1, other) < 0) {
+      this.#leaves += 1;
+      this.#isAhead = true;
+      this.seek(other.key, other.tail);
+      this.#isAhead = false;
+      return this.found;
+    }
+    let entry = this.at[this.depth] as number;
+    let order = this.#compareWith(leaf, entry, other);
+    for (; order < 0; order = this.#compareWith(leaf, entry, other)) entry += 1;
+    this.at[this.depth] = entry;
+    return order === 0;
+  }
+
+  /**
+   * Moves to the element with this tail, whatever its key, in a tree of a single page. Returns false if there is none.
+   */
+  seekTail(tail: Uint8Array): boolean {
+    const { root } = this;
+    const entries = entriesOf(root);
+    let entry = 0;
+    while (entry < entries && !this.#hasTail(root, entry, tail)) entry += 1;
+    this.#enter(0, this.rootNumber, root, entry);
+    return entry < entries;
+  }
+
+  /** Compares from the last byte, because elements often share a prefix. */
+  #hasTail(page: Uint8Array, entry: number, tail: Uint8Array): boolean {
+    const body = bodyAt(page, entry);
+    const length = inlineTailBytes(page, body);
+    if (length < 0) return this.#compareTail(page, entry, tail) === 0;
+    if (length !== tail.length) return false;
+    for (let i = length - 1; i >= 0; i -= 1) if (page[body + 2 + i] !== tail[i]) return false;
+    return true;
+  }
+
+  /** Moves to the element at `index`. Returns false if the position is past the last element. */
+  seekAt(index: number): boolean {
+    let left = index;
+    let number = this.rootNumber;
+    let members = this.count;
+    for (let depth = 0; ; depth += 1) {
+      const page = this.pageOf(number);
+      if (levelOf(page) === 0) {
+        this.#enter(depth, number, page, left);
+        return left < entriesOf(page);
+      }
+      // Scan from the nearer end, because lists and streams are read at both ends.
+      let entry = 0;
+      if (left < members / 2) {
+        for (let below = subtreeCountAt(page, 0); left >= below; below = subtreeCountAt(page, entry)) {
+          left -= below;
+          entry += 1;
+        }
+      } else {
+        entry = entriesOf(page) - 1;
+        let first = members - subtreeCountAt(page, entry);
+        for (; first > left; first -= subtreeCountAt(page, entry)) entry -= 1;
+        left -= first;
+      }
+      members = subtreeCountAt(page, entry);
+      this.#enter(depth, number, page, entry);
+      number = childAt(page, entry);
+    }
+  }
+
+  #enter(depth: number, number: number, page: Uint8Array, entry: number): void {
+    this.numbers[depth] = number;
+    this.path[depth] = page;
+    this.at[depth] = entry;
+    this.depth = depth;
+  }
+
+  /** Returns the index of the current position. */
+  rank(): number {
+    let sum = this.at[this.depth] as number;
+    for (let depth = 0; depth < this.depth; depth += 1)
+      sum += membersBefore(this.pageAt(depth), this.at[depth] as number);
+    return sum;
+  }
+
+  /** Moves to the last element that is not greater than the key and tail. Returns false if there is none. */
+  seekLast(key: Uint8Array, tail: Uint8Array): boolean {
+    return this.seek(key, tail) || this.previous();
+  }
+
+  /**
+   * If the cursor is past the end of a leaf, moves to the next leaf. Returns true if the cursor is then on an element.
+   */
+  moveToElement(): boolean {
+    const page = this.path[this.depth] as Uint8Array;
+    return (this.at[this.depth] as number) < entriesOf(page) || this.#toLeaf(1);
+  }
+
+  /** Moves to the next element. Returns false if there is none. */
+  next(): boolean {
+    const entry = (this.at[this.depth] as number) + 1;
+    this.at[this.depth] = entry;
+    return entry < entriesOf(this.path[this.depth] as Uint8Array) || this.#toLeaf(1);
+  }
+
+  /** Advances by the given number of elements. Returns false if that is past the end. */
+  skip(members: number): boolean {
+    const entry = (this.at[this.depth] as number) + members;
+    if (entry >= entriesOf(this.path[this.depth] as Uint8Array)) return this.seekAt(this.rank() + members);
+    this.at[this.depth] = entry;
+    return true;
+  }
+
+  /** Moves to the previous element. Returns false if there is none. */
+  previous(): boolean {
+    const entry = (this.at[this.depth] as number) - 1;
+    if (entry < 0) return this.#toLeaf(-1);
+    this.at[this.depth] = entry;
+    return true;
+  }
+
+  /** Moves to the first element of the next leaf, or to the last element of the previous leaf. */
+  #toLeaf(step: 1 | -1): boolean {
+    let depth = this.depth - 1;
+    for (; depth >= 0; depth -= 1) {
+      const entry = (this.at[depth] as number) + step;
+      if (entry >= 0 && entry < entriesOf(this.path[depth] as Uint8Array)) break;
+    }
+    if (depth < 0) return false;
+    this.at[depth] = (this.at[depth] as number) + step;
+    for (const leaf = this.depth; depth < leaf; depth += 1) {
+      const number = childAt(this.path[depth] as Uint8Array, this.at[depth] as number);
+      if (!this.#isResident(number)) this.#readAheadAndAbort(depth, step);
+      const page = this.pageOf(number);
+      this.#enter(depth + 1, number, page, step > 0 ? 0 : entriesOf(page) - 1);
+    }
+    this.#leaves += 1;
+    return true;
+  }
+
+  #isResident(number: number): boolean {
+    return number === this.rootNumber || this.pages.has(number);
+  }
+
+  /**
+   * Handles a missing page during a scan: also queues as many following leaves as the scan has visited, under any
+   * parent, and aborts the command. Restarting the command for each leaf, or for each parent, would take quadratic
+   * time.
+   */
+  #readAheadAndAbort(depth: number, step: 1 | -1): never {
+    let left = Math.max(LEAVES_AHEAD_MIN, this.#leaves);
+    for (let above = depth; above >= 0 && left > 0; above -= 1)
+      left = this.#readAheadBelow(this.path[above] as Uint8Array, (this.at[above] as number) + step, step, left);
+    return this.pages.missing();
+  }
+
+  /**
+   * Requests up to `pages` pages below an inner page, starting at entry `from`. Returns how many remain to be
+   * requested.
+   */
+  #readAheadBelow(page: Uint8Array, from: number, step: 1 | -1, pages: number): number {
+    const entries = entriesOf(page);
+    let left = pages;
+    for (let i = from; left > 0 && i >= 0 && i < entries; i += step) {
+      const number = childAt(page, i);
+      const isResident = this.pages.has(number);
+      if (!isResident || levelOf(page) === 1) left -= 1;
+      else {
+        const child = this.pages.read(number);
+        left = this.#readAheadBelow(child, step > 0 ? 0 : entriesOf(child) - 1, step, left);
+      }
+    }
+    return left;
+  }
+
+  /** The current leaf's element count, its size, and the total size of its overflow pages. */
+  get leaf(): { readonly members: number; readonly bytes: number; readonly restBytes: number } {
+    const page = this.path[this.depth] as Uint8Array;
+    return { members: entriesOf(page), bytes: page.length, restBytes: overflowBytesOf(page) };
+  }
+
+  // --- the current element
+
+  /**
+   * Sets `page`, `keyFrom`, `tailFrom`, `valueFrom` and `end` to the location of the current element, so that the
+   * caller can copy it without allocating views. Returns false if the element has an overflow page; only `page` and
+   * `keyFrom` are then set.
+   */
+  locate(): boolean {
+    const page = this.path[this.depth] as Uint8Array;
+    const entry = this.at[this.depth] as number;
+    this.page = page;
+    // Inlines `slotAt` and `bodyAt`, which would read the page header repeatedly for each element of a reply.
+    const { keyBytes } = this.shape;
+    const slotBytes = keyBytes + 2;
+    const slot = HEAD_BYTES + entry * slotBytes;
+    const bodies = HEAD_BYTES + entriesOf(page) * slotBytes;
+    this.keyFrom = slot;
+    const body = bodies + u16At(page, slot + keyBytes);
+    const tailBytes = inlineTailBytes(page, body);
+    if (tailBytes < 0) return false;
+    this.tailFrom = body + 2;
+    this.valueFrom = body + 2 + tailBytes;
+    this.end = slot + slotBytes === bodies ? page.length : bodies + u16At(page, slot + slotBytes + keyBytes);
+    return true;
+  }
+
+  /** A view of the current element's key. */
+  get key(): Uint8Array {
+    const page = this.path[this.depth] as Uint8Array;
+    const slot = slotAt(page, this.at[this.depth] as number);
+    return page.subarray(slot, slot + this.shape.keyBytes);
+  }
+
+  get tail(): Uint8Array {
+    return tailAt(this.path[this.depth] as Uint8Array, this.at[this.depth] as number, this.pages);
+  }
+
+  get value(): Uint8Array {
+    return valueAt(this.path[this.depth] as Uint8Array, this.at[this.depth] as number, this.pages);
+  }
+
+  /** The value, in bytes that stay valid when the page is edited in place. */
+  get valueToKeep(): Uint8Array {
+    const page = this.path[this.depth] as Uint8Array;
+    const entry = this.at[this.depth] as number;
+    return overflowPageAt(page, entry) === 0 ? copyOf(inlineValue(page, entry)) : this.value;
+  }
+
+  /** At least the first bytes of the value (`Shape.firstBytes`). Never reads an overflow page. */
+  get valueStart(): Uint8Array {
+    return valueStart(this.path[this.depth] as Uint8Array, this.at[this.depth] as number);
+  }
+
+  /** The length of the value. Never reads an overflow page. */
+  get valueLength(): number {
+    return valueLengthAt(this.path[this.depth] as Uint8Array, this.at[this.depth] as number);
+  }
+}

@@ -1,0 +1,39 @@
+/**
+ * The counted B+tree of small pages from which hashes, lists, sets, sorted sets and streams are built.
+ *
+ * Invariants
+ * - A page that a reply may reference is copied on write. Other pages are edited in place, by `PageEdit`.
+ * - Page contents, splits and merges are part of the replicated semantics: all replicas must agree on the pages that a
+ *   command touches.
+ * - No operation's cost depends on data that it does not touch. Removed subtrees are unlinked without being read, and
+ *   garbage-collected later.
+ * - Nothing changes before `TreeValue.save` or `StoredValue.changePages`. Both produce the same bytes.
+ *
+ * It does not: know about rows, commands, or the meaning of elements.
+ */
+
+export type { Cursor, Shape } from "./cursor.ts";
+export { ElementBatch } from "./element-batch.ts";
+export type { HeadEdit } from "./head-edit.ts";
+export { type EntrySortKey, inspectPage, mayFollow, type PageContent } from "./inspection.ts";
+export { hashMember } from "./member-hash.ts";
+export { forEachMerged } from "./merge-iterator.ts";
+export type { PageEdit } from "./page-edit.ts";
+export { type StoredPages, StoredTree, StoredValue } from "./stored-value.ts";
+export { Tree } from "./tree.ts";
+export {
+  CLAIM_PAGE,
+  hasClaimPage,
+  idOf,
+  nextExpiryOf,
+  type Root,
+  rootNumber,
+  rootsOf,
+  type Saved,
+  TreeValue,
+  valuePages,
+  withId,
+  withNextPage,
+} from "./tree-value.ts";
+export { exclusiveIdOf, FIRST_EXCLUSIVE_PAGE, hasLegacyId, isRootOf, markIdExclusive } from "./value-id.ts";
+export { missPage, NO_STORE, PageMissing, type PageStore, pagesBelow, type UnlinkedPage } from "./value-pages.ts";

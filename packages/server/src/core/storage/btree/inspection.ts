@@ -1,0 +1,65 @@
+import { compareBytes } from "../../base/index.ts";
+import {
+  bodyAt,
+  childAt,
+  entriesOf,
+  inlineTail,
+  levelOf,
+  overflowPageAt,
+  slotAt,
+  subtreeCountAt,
+  tailLengthAt,
+} from "./page.ts";
+
+/** An entry's key and the inline part of its tail. */
+export interface EntrySortKey {
+  readonly key: Uint8Array;
+  readonly tail: Uint8Array;
+  /** True if the tail continues in an overflow page. */
+  readonly isTruncated: boolean;
+}
+
+/** The decoded structure of a page, for integrity checks. */
+export interface PageContent {
+  /** The height above the leaves; 0 for a leaf. */
+  readonly level: number;
+  readonly entries: number;
+  /** For an inner page: its children and the element count that it records for each. */
+  readonly children: readonly { readonly page: number; readonly members: number }[];
+  /** The overflow pages of its entries. */
+  readonly overflowPages: readonly number[];
+  /** The sort keys of the entries. In an inner page, the first one is meaningless. */
+  readonly sortKeys: readonly EntrySortKey[];
+}
+
+export function inspectPage(page: Uint8Array): PageContent {
+  const level = levelOf(page);
+  const entries = entriesOf(page);
+  const keyBytes = page[1] as number;
+  const numbers = Array.from({ length: entries }, (_, entry) => entry);
+  return {
+    level,
+    entries,
+    children: level === 0 ? [] : numbers.map((at) => ({ page: childAt(page, at), members: subtreeCountAt(page, at) })),
+    overflowPages: numbers.map((at) => overflowPageAt(page, at)).filter((rest) => rest !== 0),
+    sortKeys: numbers.map((at) => {
+      const body = bodyAt(page, at);
+      const tail = inlineTail(page, body);
+      const slot = slotAt(page, at);
+      return { key: page.subarray(slot, slot + keyBytes), tail, isTruncated: tail.length < tailLengthAt(page, body) };
+    }),
+  };
+}
+
+/**
+ * True if `one` may follow `before` in a page. List entries have no key or tail. Long tails are compared by their
+ * inline prefix.
+ */
+export function mayFollow(one: EntrySortKey, before: EntrySortKey): boolean {
+  const byKey = compareBytes(one.key, before.key);
+  if (byKey !== 0) return byKey > 0;
+  const byTail = compareBytes(one.tail, before.tail);
+  return byTail !== 0
+    ? byTail > 0
+    : one.isTruncated || before.isTruncated || (one.key.length === 0 && one.tail.length === 0);
+}

@@ -1,0 +1,155 @@
+import { EMPTY_BYTES } from "../../base/index.ts";
+import { addSubtreeCount, CHILD_BYTES, entryBytesAt, type NewEntry, subtreeCountAt, valueLengthAt } from "./page.ts";
+import { allocatePage, copyOf } from "./page-allocator.ts";
+import { insertChildIn, insertIn, removeIn, replaceValueIn } from "./page-splice.ts";
+
+/** The fixed cost of an edit, for locating the entry and moving bytes. */
+const EDIT_BYTES = 16;
+
+/** The operation on a leaf's entry, or `inner` for any change to an inner page. */
+type Kind = "insert" | "remove" | "move" | "value" | "inner";
+
+/**
+ * A small change that can be applied to a page in place, without copying the page. Most commands change only one entry
+ * of a leaf and the counts above it. The edit does not copy its key, tail and value either: the caller must leave them
+ * unchanged until the edit is applied, or call `keep`.
+ */
+export class PageEdit {
+  readonly number: number;
+  /** The page as the command read it. */
+  readonly page: Uint8Array;
+  /** The length of the page before and after the edit. */
+  readonly before: number;
+  readonly after: number;
+  /** The number of bytes written, which is charged to the command. */
+  readonly bytes: number;
+  /**
+   * For an inner page: pairs of an entry index, as of before the edit, and the change to that entry's element count.
+   */
+  counts: number[] | undefined = undefined;
+  readonly #kind: Kind;
+  /** The entry that is changed or removed, or before which the new entry is inserted. */
+  readonly at: number;
+  /** For a move: the index at which the entry is reinserted. */
+  #to = 0;
+  /** The entry's new contents. An edit that replaces the value sets only `value`. */
+  key: Uint8Array = EMPTY_BYTES;
+  tail: Uint8Array = EMPTY_BYTES;
+  value: Uint8Array = EMPTY_BYTES;
+  /** The entry to insert into an inner page. */
+  child: NewEntry | undefined = undefined;
+
+  /** `growth` is the change in the page's length, and `written` is the number of new bytes. */
+  private constructor(kind: Kind, number: number, page: Uint8Array, at: number, growth: number, written: number) {
+    this.number = number;
+    this.page = page;
+    this.before = page.length;
+    this.after = page.length + growth;
+    this.bytes = EDIT_BYTES + written;
+    this.#kind = kind;
+    this.at = at;
+  }
+
+  /** Inserts a new entry into a leaf, before `entry`. */
+  static ofInsertion(
+    number: number,
+    page: Uint8Array,
+    entry: number,
+    key: Uint8Array,
+    tail: Uint8Array,
+    value: Uint8Array,
+  ): PageEdit {
+    const written = key.length + 2 + tail.length + value.length;
+    const edit = new PageEdit("insert", number, page, entry, written + 2, written);
+    edit.key = key;
+    edit.tail = tail;
+    edit.value = value;
+    return edit;
+  }
+
+  /** Removes an entry from a leaf. */
+  static ofRemoval(number: number, page: Uint8Array, entry: number): PageEdit {
+    return new PageEdit("remove", number, page, entry, -entryBytesAt(page, entry), 0);
+  }
+
+  /** Gives a leaf's entry a new key and moves it before entry `to`. The entry must have this tail and no value. */
+  static ofMove(
+    number: number,
+    page: Uint8Array,
+    entry: number,
+    to: number,
+    key: Uint8Array,
+    tail: Uint8Array,
+  ): PageEdit {
+    const edit = new PageEdit("move", number, page, entry, 0, key.length + 2 + tail.length);
+    edit.#to = to > entry ? to - 1 : to;
+    edit.key = key;
+    edit.tail = tail;
+    return edit;
+  }
+
+  /** Replaces the value of a leaf's entry, which must not have an overflow page. */
+  static ofValue(number: number, page: Uint8Array, entry: number, value: Uint8Array): PageEdit {
+    const edit = new PageEdit("value", number, page, entry, value.length - valueLengthAt(page, entry), value.length);
+    edit.value = value;
+    return edit;
+  }
+
+  /** Adds to the element count of an inner page's entry. */
+  static ofCount(number: number, page: Uint8Array, entry: number, members: number): PageEdit {
+    const edit = new PageEdit("inner", number, page, entry, 0, 0);
+    edit.counts = [entry, members];
+    return edit;
+  }
+
+  /** Records a child's split in an inner page: `entry` keeps `kept` elements, and `added` is inserted after it. */
+  static ofSplit(number: number, page: Uint8Array, entry: number, added: NewEntry, kept: number): PageEdit {
+    const written = added.key.length + CHILD_BYTES + added.body.length;
+    const edit = new PageEdit("inner", number, page, entry + 1, written + 2, written);
+    edit.counts = [entry, kept - subtreeCountAt(page, entry)];
+    edit.child = added;
+    return edit;
+  }
+
+  /** Copies the key, tail and value, so that the caller may reuse its buffers before the edit is applied. */
+  keep(): void {
+    if (this.key.length > 0) this.key = copyOf(this.key);
+    if (this.tail.length > 0) this.tail = copyOf(this.tail);
+    if (this.value.length > 0) this.value = copyOf(this.value);
+  }
+
+  /**
+   * Applies the edit in place. `buffer` holds the page at offset `start`, which must be 0 for an inner page, and must be
+   * large enough for the result.
+   */
+  applyInPlace(buffer: Uint8Array, start = 0): void {
+    const { before, at, counts } = this;
+    switch (this.#kind) {
+      case "value":
+        return replaceValueIn(buffer, start, before, at, this.value);
+      case "insert":
+        return insertIn(buffer, start, before, at, this.key, this.tail, this.value);
+      case "remove":
+        removeIn(buffer, start, before, at);
+        return;
+      case "move":
+        return insertIn(buffer, start, removeIn(buffer, start, before, at), this.#to, this.key, this.tail, EMPTY_BYTES);
+      case "inner":
+        addCounts(buffer, counts as number[]);
+        if (this.child !== undefined) insertChildIn(buffer, before, at, this.child);
+    }
+  }
+
+  /** Returns a copy of the page with the edit applied. */
+  applyToCopy(page: Uint8Array): Uint8Array {
+    const { after } = this;
+    const out = allocatePage(Math.max(page.length, after));
+    out.set(page);
+    this.applyInPlace(out);
+    return out.length === after ? out : out.subarray(0, after);
+  }
+}
+
+function addCounts(page: Uint8Array, counts: readonly number[]): void {
+  for (let i = 0; i < counts.length; i += 2) addSubtreeCount(page, counts[i] as number, counts[i + 1] as number);
+}

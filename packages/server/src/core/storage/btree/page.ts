@@ -1,0 +1,407 @@
+import { EMPTY_BYTES, u16At, u32At } from "../../base/index.ts";
+import { allocatePage } from "./page-allocator.ts";
+
+/**
+ * The layout of a B+tree page, which is a slotted page. Integers are little-endian (docs/formats/values.md):
+ *
+ *   page   u8 height (0: leaf) | u8 key length | u16 number of entries | slots | bodies
+ *   slot   key | u16 offset of the body | in inner pages: u32 child, u32 number of elements in the subtree
+ *   body   u16 tail length | tail | value
+ *   or     u16 inline tail length, with the LONG flag | u32 tail length | u32 value length |
+ *          u32 overflow page | inline part of the tail | first bytes of the value
+ *
+ * Functions that add or remove entries return a new page, because a row or a reply may reference the old one.
+ */
+export const HEAD_BYTES = 4;
+/** The extra bytes in a slot of an inner page: the child's page number and element count. */
+export const CHILD_BYTES = 8;
+const LONG = 0x8000;
+const LONG_HEAD_BYTES = 14;
+/** The length of the inline prefix of a long tail. It is nearly always enough to decide a comparison. */
+const LONG_TAIL_BYTES = 64;
+/** An entry larger than the page limit divided by this number gets an overflow page. */
+const OVERFLOW_DIVISOR = 4;
+
+export function putU16(page: Uint8Array, at: number, value: number): void {
+  page[at] = value;
+  page[at + 1] = value >>> 8;
+}
+
+export function putU32(page: Uint8Array, at: number, value: number): void {
+  putU16(page, at, value);
+  putU16(page, at + 2, value >>> 16);
+}
+
+// These run many times per command, so they avoid calling each other: V8 limits how much code it inlines into one
+// caller.
+
+export const levelOf = (page: Uint8Array): number => page[0] as number;
+export const entriesOf = (page: Uint8Array): number => (page[2] as number) | ((page[3] as number) << 8);
+export const keyBytesOf = (page: Uint8Array): number => page[1] as number;
+export const slotBytesOf = (page: Uint8Array): number => (page[1] as number) + (page[0] === 0 ? 2 : 2 + CHILD_BYTES);
+export const slotAt = (page: Uint8Array, entry: number): number => HEAD_BYTES + entry * slotBytesOf(page);
+const bodiesAt = (page: Uint8Array): number => slotAt(page, entriesOf(page));
+
+export function bodyAt(page: Uint8Array, entry: number): number {
+  const entries = entriesOf(page);
+  if (entry === entries) return page.length;
+  const slotBytes = slotBytesOf(page);
+  return HEAD_BYTES + entries * slotBytes + u16At(page, HEAD_BYTES + entry * slotBytes + (page[1] as number));
+}
+
+/** The total size of an entry's slot and body. */
+export const entryBytesAt = (page: Uint8Array, entry: number): number =>
+  slotBytesOf(page) + bodyAt(page, entry + 1) - bodyAt(page, entry);
+
+/** The end offset of a slot in an inner page. */
+const slotEndAt = (page: Uint8Array, entry: number): number =>
+  HEAD_BYTES + (entry + 1) * ((page[1] as number) + 2 + CHILD_BYTES);
+
+export const childAt = (page: Uint8Array, entry: number): number => u32At(page, slotEndAt(page, entry) - CHILD_BYTES);
+export const subtreeCountAt = (page: Uint8Array, entry: number): number => u32At(page, slotEndAt(page, entry) - 4);
+
+/** Sets an entry's element count in place. That is safe because replies never reference counts. */
+export const setSubtreeCount = (page: Uint8Array, entry: number, members: number): void =>
+  putU32(page, slotEndAt(page, entry) - 4, members);
+
+export function addSubtreeCount(page: Uint8Array, entry: number, members: number): void {
+  const at = slotEndAt(page, entry) - 4;
+  putU32(page, at, u32At(page, at) + members);
+}
+
+export function membersOf(page: Uint8Array): number {
+  const entries = entriesOf(page);
+  if (levelOf(page) === 0) return entries;
+  let members = 0;
+  for (let i = 0; i < entries; i += 1) members += subtreeCountAt(page, i);
+  return members;
+}
+
+/** Returns the number of elements in the subtrees before this entry of an inner page. */
+export function membersBefore(page: Uint8Array, entry: number): number {
+  const slotBytes = slotBytesOf(page);
+  const first = HEAD_BYTES + keyBytesOf(page) + 6;
+  let members = 0;
+  for (let at = first, end = first + entry * slotBytes; at < end; at += slotBytes) members += u32At(page, at);
+  return members;
+}
+
+export function emptyPage(level: number, keyBytes: number): Uint8Array {
+  const page = new Uint8Array(HEAD_BYTES);
+  page[0] = level;
+  page[1] = keyBytes;
+  return page;
+}
+
+/** An entry to insert into a page. `child` and `below` apply to inner pages only. */
+export interface NewEntry {
+  readonly key: Uint8Array;
+  readonly body: Uint8Array;
+  readonly child: number;
+  readonly below: number;
+}
+
+/** Returns a copy of the page in which `removed` entries from `at` are replaced by `entry`, if one is given. */
+export function splice(page: Uint8Array, at: number, removed: number, entry: NewEntry | undefined): Uint8Array {
+  const slotBytes = slotBytesOf(page);
+  const bodies = bodiesAt(page);
+  const from = bodyAt(page, at);
+  const to = removed === 0 ? from : bodyAt(page, at + removed);
+  const added = entry === undefined ? 0 : 1;
+  const length = entry === undefined ? 0 : entry.body.length;
+  const out = allocatePage(page.length + (added - removed) * slotBytes + length - (to - from));
+  const entries = entriesOf(page) + added - removed;
+  out[0] = page[0] as number;
+  out[1] = page[1] as number;
+  putU16(out, 2, entries);
+  const slot = HEAD_BYTES + at * slotBytes;
+  const newBodies = HEAD_BYTES + entries * slotBytes;
+  out.set(page.subarray(HEAD_BYTES, slot), HEAD_BYTES);
+  out.set(page.subarray(slot + removed * slotBytes, bodies), slot + added * slotBytes);
+  out.set(page.subarray(bodies, from), newBodies);
+  out.set(page.subarray(to), newBodies + from - bodies + length);
+  if (entry !== undefined) {
+    const keyBytes = keyBytesOf(page);
+    out.set(entry.key, slot);
+    putU16(out, slot + keyBytes, from - bodies);
+    if (levelOf(page) > 0) {
+      putU32(out, slot + keyBytes + 2, entry.child);
+      putU32(out, slot + keyBytes + 6, entry.below);
+    }
+    out.set(entry.body, newBodies + from - bodies);
+  }
+  shiftBodies(out, at + added, entries, length - (to - from));
+  return out;
+}
+
+function shiftBodies(page: Uint8Array, from: number, to: number, by: number): void {
+  if (by === 0) return;
+  shiftStarts(page, slotAt(page, from) + keyBytesOf(page), slotAt(page, to), slotBytesOf(page), by);
+}
+
+/** Adds `by` to the body offsets of consecutive slots. `from` is the position of the first slot's offset field. */
+export function shiftStarts(buffer: Uint8Array, from: number, to: number, slotBytes: number, by: number): void {
+  for (let at = from; at < to; at += slotBytes) putU16(buffer, at, u16At(buffer, at) + by);
+}
+
+/** Builds a page from slots and bodies that are already in page layout. */
+export function pageOfEntries(
+  level: number,
+  keyBytes: number,
+  entries: number,
+  slots: Uint8Array,
+  bodies: Uint8Array,
+): Uint8Array {
+  const out = allocatePage(HEAD_BYTES + slots.length + bodies.length);
+  out[0] = level;
+  out[1] = keyBytes;
+  putU16(out, 2, entries);
+  out.set(slots, HEAD_BYTES);
+  out.set(bodies, HEAD_BYTES + slots.length);
+  return out;
+}
+
+/** Returns a copy of the page without the given entries, whose indexes must be ascending. */
+export function without(page: Uint8Array, removed: readonly number[]): Uint8Array {
+  const slotBytes = slotBytesOf(page);
+  const entries = entriesOf(page) - removed.length;
+  let length = page.length - removed.length * slotBytes;
+  for (const entry of removed) length -= bodyAt(page, entry + 1) - bodyAt(page, entry);
+  const out = allocatePage(length);
+  out[0] = page[0] as number;
+  out[1] = page[1] as number;
+  putU16(out, 2, entries);
+  const bodies = bodiesAt(page);
+  let slot = HEAD_BYTES;
+  let body = HEAD_BYTES + entries * slotBytes;
+  const start = body;
+  for (let at = 0, kept = 0; at <= removed.length; at += 1) {
+    // Copy the entries up to the next removed one.
+    const end = removed[at] ?? entriesOf(page);
+    const from = bodyAt(page, kept);
+    const to = bodyAt(page, end);
+    out.set(page.subarray(slotAt(page, kept), slotAt(page, end)), slot);
+    out.set(page.subarray(from, to), body);
+    const first = (slot - HEAD_BYTES) / slotBytes;
+    shiftBodies(out, first, first + end - kept, body - start - (from - bodies));
+    slot += (end - kept) * slotBytes;
+    body += to - from;
+    kept = end + 1;
+  }
+  return out;
+}
+
+/** Returns a new page with the entries from `first` up to, but excluding, `end`. */
+export function part(page: Uint8Array, first: number, end: number): Uint8Array {
+  const from = bodyAt(page, first);
+  const to = bodyAt(page, end);
+  const slots = (end - first) * slotBytesOf(page);
+  const out = allocatePage(HEAD_BYTES + slots + to - from);
+  out[0] = page[0] as number;
+  out[1] = page[1] as number;
+  putU16(out, 2, end - first);
+  out.set(page.subarray(slotAt(page, first), slotAt(page, end)), HEAD_BYTES);
+  out.set(page.subarray(from, to), HEAD_BYTES + slots);
+  shiftBodies(out, 0, end - first, bodiesAt(page) - from);
+  return out;
+}
+
+/** Returns a new page with the entries of both pages. */
+export function join(left: Uint8Array, right: Uint8Array): Uint8Array {
+  const first = entriesOf(left);
+  const entries = first + entriesOf(right);
+  const out = allocatePage(left.length + right.length - HEAD_BYTES);
+  out[0] = left[0] as number;
+  out[1] = left[1] as number;
+  putU16(out, 2, entries);
+  const middle = slotAt(left, first);
+  out.set(left.subarray(HEAD_BYTES, middle), HEAD_BYTES);
+  out.set(right.subarray(HEAD_BYTES, bodiesAt(right)), middle);
+  const bodies = bodiesAt(out);
+  out.set(left.subarray(middle), bodies);
+  out.set(right.subarray(bodiesAt(right)), bodies + left.length - middle);
+  shiftBodies(out, first, entries, left.length - middle);
+  return out;
+}
+
+// --- bodies
+
+/** The layout of a tree's entries. */
+export interface EntryShape {
+  /** The length of the fixed-size key by which elements are ordered first. If 0, elements are ordered by position. */
+  readonly keyBytes: number;
+  /** The number of leading bytes of each value that are readable without its overflow page. Defaults to 0. */
+  readonly firstBytes?: number;
+}
+
+/** True if an entry needs an overflow page when it is stored in a page of at most `limit` bytes. */
+export const needsOverflowPage = (
+  { keyBytes }: EntryShape,
+  tailBytes: number,
+  valueBytes: number,
+  limit: number,
+): boolean => keyBytes + tailBytes + valueBytes > limit / OVERFLOW_DIVISOR;
+
+/** The length of an entry's body in a page of at most `limit` bytes. */
+export const bodyBytes = (shape: EntryShape, tailBytes: number, valueBytes: number, limit: number): number =>
+  needsOverflowPage(shape, tailBytes, valueBytes, limit)
+    ? LONG_HEAD_BYTES + Math.min(tailBytes, LONG_TAIL_BYTES) + Math.min(valueBytes, shape.firstBytes ?? 0)
+    : 2 + tailBytes + valueBytes;
+
+export function shortBody(tail: Uint8Array, value: Uint8Array): Uint8Array {
+  const body = allocatePage(2 + tail.length + value.length);
+  putU16(body, 0, tail.length);
+  body.set(tail, 2);
+  body.set(value, 2 + tail.length);
+  return body;
+}
+
+/**
+ * Encodes an entry's body for a page of at most `limit` bytes. If the entry is too long, `rests` stores its overflow
+ * page and returns that page's number. The first bytes of the value are then stored in both pages.
+ */
+export function bodyOf(
+  shape: EntryShape,
+  tail: Uint8Array,
+  value: Uint8Array,
+  limit: number,
+  rests: { addOverflowPage(rest: Uint8Array): number },
+): Uint8Array {
+  if (!needsOverflowPage(shape, tail.length, value.length, limit)) return shortBody(tail, value);
+  const here = Math.min(tail.length, LONG_TAIL_BYTES);
+  const first = value.subarray(0, shape.firstBytes ?? 0);
+  const body = new Uint8Array(LONG_HEAD_BYTES + here + first.length);
+  putU16(body, 0, here | LONG);
+  putU32(body, 2, tail.length);
+  putU32(body, 6, value.length);
+  body.set(tail.subarray(0, here), LONG_HEAD_BYTES);
+  body.set(first, LONG_HEAD_BYTES + here);
+  const rest = new Uint8Array(tail.length - here + value.length);
+  rest.set(tail.subarray(here));
+  rest.set(value, tail.length - here);
+  putU32(body, 10, rests.addOverflowPage(rest));
+  return body;
+}
+
+/** Returns the number of the entry's overflow page, or 0 if it has none. */
+export function overflowPageAt(page: Uint8Array, entry: number): number {
+  const body = bodyAt(page, entry);
+  return (u16At(page, body) & LONG) === 0 ? 0 : u32At(page, body + 10);
+}
+
+/** Returns the total size of the overflow pages of the page's entries. */
+export function overflowBytesOf(page: Uint8Array): number {
+  let bytes = 0;
+  for (let entry = 0, entries = entriesOf(page); entry < entries; entry += 1) {
+    if (overflowPageAt(page, entry) === 0) continue;
+    const body = bodyAt(page, entry);
+    bytes += tailLengthAt(page, body) - inlineTail(page, body).length + valueLengthAt(page, entry);
+  }
+  return bytes;
+}
+
+/** Returns the length of the tail, including any part in the overflow page. */
+export function tailLengthAt(page: Uint8Array, body: number): number {
+  const length = u16At(page, body);
+  return (length & LONG) === 0 ? length : u32At(page, body + 2);
+}
+
+/** Returns the inline part of the tail. */
+export function inlineTail(page: Uint8Array, body: number): Uint8Array {
+  const length = u16At(page, body);
+  if ((length & LONG) === 0) return page.subarray(body + 2, body + 2 + length);
+  return page.subarray(body + LONG_HEAD_BYTES, body + LONG_HEAD_BYTES + (length & ~LONG));
+}
+
+/** Returns the length of the tail, or -1 if the entry has an overflow page. */
+export function inlineTailBytes(page: Uint8Array, body: number): number {
+  const length = u16At(page, body);
+  return (length & LONG) === 0 ? length : -1;
+}
+
+/** Returns the length of the value, even if the value is in an overflow page. */
+export function valueLengthAt(page: Uint8Array, entry: number): number {
+  const body = bodyAt(page, entry);
+  const length = u16At(page, body);
+  return (length & LONG) === 0 ? bodyAt(page, entry + 1) - body - 2 - length : u32At(page, body + 6);
+}
+
+/** Returns the inline part of the value: all of it, or its first bytes (`Shape.firstBytes`). */
+export function valueStart(page: Uint8Array, entry: number): Uint8Array {
+  const body = bodyAt(page, entry);
+  const length = u16At(page, body);
+  const tail = (length & LONG) === 0 ? 2 + length : LONG_HEAD_BYTES + (length & ~LONG);
+  return page.subarray(body + tail, bodyAt(page, entry + 1));
+}
+
+/** Returns the value of an entry that has no overflow page. */
+export function inlineValue(page: Uint8Array, entry: number): Uint8Array {
+  const body = bodyAt(page, entry);
+  return page.subarray(body + 2 + u16At(page, body), bodyAt(page, entry + 1));
+}
+
+/**
+ * Compares the inline part of an entry's tail with `tail`, and returns a negative number, 0 or a positive number.
+ * Returns undefined if the result depends on the overflow page.
+ */
+export function compareInline(page: Uint8Array, body: number, tail: Uint8Array): number | undefined {
+  const length = u16At(page, body);
+  const needsOverflowPage = (length & LONG) !== 0;
+  const here = length & ~LONG;
+  const at = body + (needsOverflowPage ? LONG_HEAD_BYTES : 2);
+  const common = here < tail.length ? here : tail.length;
+  for (let i = 0; i < common; i += 1) {
+    const difference = (page[at + i] as number) - (tail[i] as number);
+    if (difference !== 0) return difference;
+  }
+  if (here >= tail.length) return needsOverflowPage ? u32At(page, body + 2) - tail.length : here - tail.length;
+  return needsOverflowPage && u32At(page, body + 2) > here ? undefined : here - tail.length;
+}
+
+/** Reads overflow pages by number. */
+export interface OverflowPages {
+  read(page: number): Uint8Array;
+}
+
+/** Returns the complete tail, reading the overflow page if necessary. */
+export function tailAt(page: Uint8Array, entry: number, pages: OverflowPages): Uint8Array {
+  const body = bodyAt(page, entry);
+  const here = inlineTail(page, body);
+  const length = tailLengthAt(page, body);
+  if (here.length === length) return here;
+  const tail = new Uint8Array(length);
+  tail.set(here);
+  tail.set(pages.read(overflowPageAt(page, entry)).subarray(0, length - here.length), here.length);
+  return tail;
+}
+
+export function valueAt(page: Uint8Array, entry: number, pages: OverflowPages): Uint8Array {
+  const rest = overflowPageAt(page, entry);
+  if (rest === 0) return inlineValue(page, entry);
+  const bytes = pages.read(rest);
+  return bytes.subarray(bytes.length - valueLengthAt(page, entry));
+}
+
+/**
+ * Returns the shortest separator that is greater than the previous entry and not greater than this one (suffix
+ * truncation).
+ */
+export function separatorAt(
+  page: Uint8Array,
+  entry: number,
+  pages: OverflowPages,
+): { key: Uint8Array; tail: Uint8Array } {
+  const keyBytes = keyBytesOf(page);
+  const before = slotAt(page, entry - 1);
+  const slot = slotAt(page, entry);
+  const key = page.slice(slot, slot + keyBytes);
+  let isSame = true;
+  for (let i = 0; i < keyBytes && isSame; i += 1) isSame = page[before + i] === key[i];
+  if (levelOf(page) === 0 && !isSame) return { key, tail: EMPTY_BYTES };
+  const tail = tailAt(page, entry, pages);
+  if (levelOf(page) > 0 || tail.length === 0) return { key, tail };
+  const other = tailAt(page, entry - 1, pages);
+  let length = 0;
+  while (length < other.length && other[length] === tail[length]) length += 1;
+  return { key, tail: tail.subarray(0, length + 1) };
+}

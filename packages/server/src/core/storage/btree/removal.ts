@@ -1,0 +1,334 @@
+import { Cursor, INNER_BYTES, type Shape } from "./cursor.ts";
+import type { ElementBatch } from "./element-batch.ts";
+import {
+  addSubtreeCount,
+  bodyAt,
+  childAt,
+  emptyPage,
+  entriesOf,
+  join,
+  levelOf,
+  setSubtreeCount,
+  slotAt,
+  splice,
+  subtreeCountAt,
+  without,
+} from "./page.ts";
+import { copyOf } from "./page-allocator.ts";
+import { PageEdit } from "./page-edit.ts";
+import { removing, shouldMerge, UNDERFULL_DIVISOR } from "./small-edits.ts";
+import { PageMissing, type ValuePages } from "./value-pages.ts";
+
+/**
+ * Beyond this number of pending edits, pages are copied instead, because searching the edits for each page is
+ * quadratic.
+ */
+const EDITS_MAX = 8;
+
+/** How full a page is after elements were removed from it. */
+type Left = "nothing" | "little" | "enough";
+
+/** The removal operations of a B+tree: one element, a range, or a batch. */
+export abstract class TreeWithRemoval extends Cursor<ValuePages> {
+  /** True if this command created the current root page, and so may modify it in place. */
+  #ownsRoot = false;
+
+  constructor(pages: ValuePages, shape: Shape, rootNumber: number, root: Uint8Array | undefined, count: number) {
+    super(pages, shape, rootNumber, root ?? emptyPage(0, shape.keyBytes), count);
+  }
+
+  get rootChanged(): boolean {
+    return this.#ownsRoot;
+  }
+
+  /** True if the tree consists of a single leaf. */
+  get isLeaf(): boolean {
+    return levelOf(this.root) === 0;
+  }
+
+  protected put(number: number, page: Uint8Array): void {
+    if (number === this.rootNumber) {
+      this.root = page;
+      this.#ownsRoot = true;
+      if (this.pages.edits.length > 0) this.pages.forgetEdits(number);
+    } else this.pages.put(number, page);
+  }
+
+  protected limit(page: Uint8Array): number {
+    return levelOf(page) === 0 ? this.shape.leafBytes : INNER_BYTES;
+  }
+
+  protected isOwn(number: number): boolean {
+    return number === this.rootNumber ? this.#ownsRoot : this.pages.isOwn(number);
+  }
+
+  protected changeSubtreeCount(number: number, page: Uint8Array, entry: number, delta: number): void {
+    if (this.isOwn(number)) return addSubtreeCount(this.pageOf(number), entry, delta);
+    for (const { number: other, counts } of this.pages.edits) {
+      if (other !== number || counts === undefined) continue;
+      counts.push(entry, delta);
+      return;
+    }
+    this.edit(PageEdit.ofCount(number, page, entry, delta));
+  }
+
+  protected edit(edit: PageEdit): void {
+    const { edits } = this.pages;
+    edits.push(edit);
+    if (edits.length > EDITS_MAX) this.pageOf(edit.number);
+  }
+
+  protected override pageOf(number: number): Uint8Array {
+    if (number !== this.rootNumber) return this.pages.read(number);
+    const edited = this.pages.edits.length > 0 ? this.pages.edited(number, this.root) : undefined;
+    if (edited !== undefined) this.put(number, edited);
+    return this.root;
+  }
+
+  /** Like `edit`, for an edit that adds an entry to an inner page. Later searches must see that entry. */
+  protected editEntries(edit: PageEdit): void {
+    this.pages.hasNewEntries = true;
+    this.edit(edit);
+  }
+
+  protected override searched(number: number): Uint8Array {
+    if (this.pages.hasNewEntries) return this.pageOf(number);
+    return number === this.rootNumber ? this.root : this.pages.readEntries(number);
+  }
+
+  protected override pageAt(depth: number): Uint8Array {
+    if (this.pages.edits.length > 0) this.path[depth] = this.pageOf(this.numbers[depth] as number);
+    return this.path[depth] as Uint8Array;
+  }
+
+  /** Removes the current element. */
+  remove(): void {
+    const depth = this.depth;
+    const page = this.path[depth] as Uint8Array;
+    const entry = this.at[depth] as number;
+    const number = this.numbers[depth] as number;
+    const edit = removing(this.shape, number, page, entry, depth === 0);
+    if (edit === undefined) {
+      const index = this.rank();
+      return this.removeRange(index, index + 1);
+    }
+    this.editLeaf(edit);
+    this.count -= 1;
+    for (let above = depth - 1; above >= 0; above -= 1) this.recount(above, -1);
+  }
+
+  protected editLeaf(edit: PageEdit): void {
+    const { number, page } = edit;
+    if (number === this.rootNumber || this.pages.isOwn(number)) return this.put(number, edit.applyToCopy(page));
+    edit.keep();
+    this.edit(edit);
+  }
+
+  /** Adds `delta` to the element count of the path's entry at this depth. */
+  protected recount(depth: number, delta: number): void {
+    this.changeSubtreeCount(
+      this.numbers[depth] as number,
+      this.path[depth] as Uint8Array,
+      this.at[depth] as number,
+      delta,
+    );
+  }
+
+  /**
+   * Removes the elements with indexes from `from` up to, but excluding, `to`. Subtrees within the range are unlinked
+   * unread.
+   */
+  removeRange(from: number, to: number): void {
+    const end = Math.min(to, this.count);
+    if (from >= end) return;
+    if (end - from === this.count) return this.clear();
+    this.#cut(this.rootNumber, from, end);
+    this.count -= end - from;
+    this.#shrinkRoot();
+  }
+
+  /** While the root has a single child, replaces the root with that child. */
+  #shrinkRoot(): void {
+    while (levelOf(this.root) > 0 && entriesOf(this.root) === 1) {
+      const number = childAt(this.root, 0);
+      const child = this.pages.read(number);
+      this.pages.deleteOverflowPages(this.root, 0, 1);
+      // Copy the child: the store's page must not change, but a root that this command owns may.
+      this.put(this.rootNumber, copyOf(child));
+      this.pages.delete(number);
+    }
+  }
+
+  /**
+   * Removes a batch of distinct elements, which must all exist. `order` lists their indexes in tree order. Only
+   * affected pages are read.
+   */
+  removeAll(members: ElementBatch, order: Uint32Array): void {
+    if (order.length === 0) return;
+    if (order.length === this.count) return this.clear();
+    this.#removeBelow(this.rootNumber, members, order);
+    this.count -= order.length;
+    this.#shrinkRoot();
+  }
+
+  #removeBelow(number: number, members: ElementBatch, order: Uint32Array): Left {
+    const page = this.pageOf(number);
+    if (levelOf(page) > 0) return this.#removeFromChildren(number, page, members, order);
+    const entries: number[] = [];
+    for (let i = 0, entry = 0; i < order.length; i += 1, entry += 1) {
+      const member = order[i] as number;
+      const [key, tail] = [members.keyOf(member), members.tailOf(member)];
+      while (this.compare(page, entry, key, tail) < 0) entry += 1;
+      entries.push(entry);
+    }
+    for (const entry of entries) this.pages.deleteOverflowPages(page, entry, entry + 1);
+    if (entries.length === entriesOf(page)) return "nothing";
+    const left = without(page, entries);
+    this.put(number, left);
+    return left.length < this.shape.leafBytes / UNDERFULL_DIVISOR ? "little" : "enough";
+  }
+
+  #removeFromChildren(number: number, page: Uint8Array, members: ElementBatch, order: Uint32Array): Left {
+    const entries = entriesOf(page);
+    const changed = copyOf(page);
+    const left = new Array<Left>(entries).fill("enough");
+    let missing: unknown;
+    for (let from = 0; from < order.length; ) {
+      const entry = this.#childWith(page, members, order[from] as number);
+      const to = entry + 1 === entries ? order.length : this.#firstFrom(page, entry + 1, members, order, from);
+      const number = childAt(page, entry);
+      try {
+        left[entry] = this.#removeBelow(number, members, order.subarray(from, to));
+      } catch (error) {
+        // Continue with the other children, so that all missing pages are fetched together.
+        if (!(error instanceof PageMissing)) throw error;
+        missing = error;
+      }
+      if (left[entry] === "nothing") this.pages.delete(number);
+      setSubtreeCount(changed, entry, subtreeCountAt(page, entry) - (to - from));
+      from = to;
+    }
+    if (missing !== undefined) throw missing;
+    const emptied = [...left.keys()].filter((entry) => left[entry] === "nothing");
+    for (const entry of emptied) this.pages.deleteOverflowPages(page, entry, entry + 1);
+    if (emptied.length === entries) return "nothing";
+    this.put(number, emptied.length === 0 ? changed : without(changed, emptied));
+    const stay = left.filter((one) => one !== "nothing");
+    for (let entry = stay.length - 2; entry >= 0; entry -= 1) {
+      if (stay[entry] === "little" || stay[entry + 1] === "little") this.#merge(number, entry);
+    }
+    return this.pageOf(number).length < INNER_BYTES / UNDERFULL_DIVISOR ? "little" : "enough";
+  }
+
+  /** Returns the entry of an inner page whose subtree contains the element. */
+  #childWith(page: Uint8Array, members: ElementBatch, member: number): number {
+    const entry = this.lower(page, members.keyOf(member), members.tailOf(member));
+    return this.found || entry === 0 ? entry : entry - 1;
+  }
+
+  /** Returns the first position in `order`, starting at `from`, whose element is not less than the entry. */
+  #firstFrom(page: Uint8Array, entry: number, members: ElementBatch, order: Uint32Array, from: number): number {
+    let low = from;
+    let high = order.length;
+    while (low < high) {
+      const middle = (low + high) >>> 1;
+      const member = order[middle] as number;
+      if (this.compare(page, entry, members.keyOf(member), members.tailOf(member)) > 0) low = middle + 1;
+      else high = middle;
+    }
+    return low;
+  }
+
+  clear(): void {
+    const root = this.pageOf(this.rootNumber);
+    const level = levelOf(root);
+    this.pages.deleteOverflowPages(root, 0, entriesOf(root));
+    if (level > 0) for (let i = 0; i < entriesOf(root); i += 1) this.pages.unlink(childAt(root, i), level - 1);
+    this.put(this.rootNumber, emptyPage(0, this.shape.keyBytes));
+    this.count = 0;
+  }
+
+  /**
+   * Removes a range of elements from a subtree, but never all of them. Returns true if the page has become underfull.
+   */
+  #cut(number: number, from: number, to: number): boolean {
+    const page = this.pageOf(number);
+    if (levelOf(page) === 0) {
+      this.pages.deleteOverflowPages(page, from, to);
+      const left = splice(page, from, to - from, undefined);
+      this.put(number, left);
+      return left.length < this.shape.leafBytes / UNDERFULL_DIVISOR;
+    }
+    let entry = 0;
+    let start = from;
+    let end = to;
+    for (let below = subtreeCountAt(page, 0); start >= below; below = subtreeCountAt(page, entry)) {
+      start -= below;
+      end -= below;
+      entry += 1;
+    }
+    return this.#cutChildren(number, page, entry, start, end);
+  }
+
+  /** Removes a range that starts in the child of `entry`. The indexes are relative to that child's first element. */
+  #cutChildren(number: number, page: Uint8Array, entry: number, from: number, to: number): boolean {
+    const below = subtreeCountAt(page, entry);
+    // True if part of the first child remains.
+    const staysPartly = from > 0 || to < below;
+    const first = staysPartly ? entry + 1 : entry;
+    let isSmall = false;
+    let less = 0;
+    let left = to;
+    if (staysPartly) {
+      const end = Math.min(to, below);
+      isSmall = this.#cut(childAt(page, entry), from, end);
+      less = end - from;
+      left -= below;
+    }
+    let last = first;
+    for (; last < entriesOf(page) && left > 0 && left >= subtreeCountAt(page, last); last += 1) {
+      left -= subtreeCountAt(page, last);
+      this.pages.unlink(childAt(page, last), levelOf(page) - 1);
+    }
+    const removedFromLast = last < entriesOf(page) && left > 0 ? left : 0;
+    if (removedFromLast > 0 && this.#cut(childAt(page, last), 0, removedFromLast)) isSmall = true;
+    if (first === last && removedFromLast === 0 && !isSmall) {
+      this.changeSubtreeCount(number, page, entry, -less);
+      return page.length < INNER_BYTES / UNDERFULL_DIVISOR;
+    }
+    this.pages.deleteOverflowPages(page, first, last);
+    const changed = splice(page, first, last - first, undefined);
+    if (less > 0) setSubtreeCount(changed, entry, below - less);
+    if (removedFromLast > 0) setSubtreeCount(changed, first, subtreeCountAt(changed, first) - removedFromLast);
+    this.put(number, changed);
+    if (isSmall) for (let i = first; i >= 0 && i >= first - 2; i -= 1) this.#merge(number, i);
+    return this.pageOf(number).length < INNER_BYTES / UNDERFULL_DIVISOR;
+  }
+
+  /** Merges a child with its right sibling if one of them is underfull and both fit comfortably in one page. */
+  #merge(number: number, entry: number): void {
+    const page = this.pageOf(number);
+    if (entry + 1 >= entriesOf(page)) return;
+    const [left, right] = [childAt(page, entry), childAt(page, entry + 1)];
+    const first = this.pageOf(left);
+    let second = this.pageOf(right);
+    if (!shouldMerge(first.length, second.length, this.limit(first))) return;
+    let moved = 0;
+    if (levelOf(second) > 0) {
+      // The right page's first key becomes significant after the merge, so replace it with the parent's separator.
+      const slot = slotAt(page, entry + 1);
+      const key = page.slice(slot, slot + this.shape.keyBytes);
+      const body = page.slice(bodyAt(page, entry + 1), bodyAt(page, entry + 2));
+      this.pages.deleteOverflowPages(second, 0, 1);
+      second = splice(second, 0, 1, { key, body, child: childAt(second, 0), below: subtreeCountAt(second, 0) });
+      moved = 1;
+    }
+    const members = subtreeCountAt(page, entry) + subtreeCountAt(page, entry + 1);
+    this.put(left, join(first, second));
+    this.pages.delete(right);
+    if (moved === 0) this.pages.deleteOverflowPages(page, entry + 1, entry + 2);
+    const changed = splice(page, entry + 1, 1, undefined);
+    setSubtreeCount(changed, entry, members);
+    this.put(number, changed);
+  }
+}

@@ -1,0 +1,150 @@
+import { EMPTY_BYTES } from "../../base/index.ts";
+import { INNER_BYTES, type Shape } from "./cursor.ts";
+import type { ElementBatch } from "./element-batch.ts";
+import { bodyBytes, type EntryShape, needsOverflowPage, pageOfEntries } from "./page.ts";
+import type { ValuePages } from "./value-pages.ts";
+
+/** The fill factor of new pages, which leaves space for later inserts. */
+const FILL_FACTOR = 0.8;
+const U16_BYTES = 2;
+
+/** A page that is being filled. */
+class OpenPage {
+  readonly #level: number;
+  readonly #shape: EntryShape;
+  readonly #keyBytes: number;
+  readonly #slotBytes: number;
+  readonly #bytesMax: number;
+  readonly #slots: Uint8Array;
+  readonly #bodies: Uint8Array;
+  #bodyBytes = 0;
+  entries = 0;
+  /** The number of elements in the page's subtree. */
+  members = 0;
+  /** The lower bound of the elements in the page's subtree. */
+  boundKey: Uint8Array;
+  boundTail: Uint8Array = EMPTY_BYTES;
+
+  constructor(level: number, shape: EntryShape, limit: number) {
+    const { keyBytes } = shape;
+    this.#level = level;
+    this.#shape = shape;
+    this.#keyBytes = keyBytes;
+    this.#slotBytes = keyBytes + U16_BYTES + (level === 0 ? 0 : 8);
+    this.#bytesMax = limit * FILL_FACTOR;
+    this.#slots = new Uint8Array(limit);
+    this.#bodies = new Uint8Array(limit);
+    this.boundKey = new Uint8Array(keyBytes);
+  }
+
+  /** True if an entry with a body of this size fits. */
+  fits(bytes: number): boolean {
+    return (this.entries + 1) * this.#slotBytes + this.#bodyBytes + bytes <= this.#bytesMax;
+  }
+
+  addMember(list: ElementBatch, member: number, pages: ValuePages, limit: number): void {
+    const tailBytes = list.tailBytesOf(member);
+    list.copyKey(member, this.#slots, this.#beginEntry());
+    this.members += 1;
+    if (needsOverflowPage(this.#shape, tailBytes, list.valueBytes, limit))
+      return this.#addBody(pages.bodyOf(this.#shape, list.tailOf(member), list.valueOf(member), limit));
+    const bodies = this.#bodies;
+    const at = this.#bodyBytes;
+    bodies[at] = tailBytes;
+    bodies[at + 1] = tailBytes >>> 8;
+    list.copyTail(member, bodies, at + U16_BYTES);
+    list.copyValue(member, bodies, at + U16_BYTES + tailBytes);
+    this.#bodyBytes += U16_BYTES + tailBytes + list.valueBytes;
+  }
+
+  addChild(key: Uint8Array, body: Uint8Array, child: number, members: number): void {
+    const slots = this.#slots;
+    const at = this.#beginEntry();
+    slots.set(key, at);
+    for (let i = 0, from = at + this.#keyBytes + U16_BYTES; i < 4; i += 1) {
+      slots[from + i] = child >>> (8 * i);
+      slots[from + 4 + i] = members >>> (8 * i);
+    }
+    this.members += members;
+    this.#addBody(body);
+  }
+
+  /** Starts a new entry and returns the offset of its slot. */
+  #beginEntry(): number {
+    const at = this.entries * this.#slotBytes;
+    this.#slots[at + this.#keyBytes] = this.#bodyBytes;
+    this.#slots[at + this.#keyBytes + 1] = this.#bodyBytes >>> 8;
+    this.entries += 1;
+    return at;
+  }
+
+  #addBody(body: Uint8Array): void {
+    this.#bodies.set(body, this.#bodyBytes);
+    this.#bodyBytes += body.length;
+  }
+
+  /** Encodes the entries added so far as a page. */
+  page(): Uint8Array {
+    const slots = this.#slots.subarray(0, this.entries * this.#slotBytes);
+    return pageOfEntries(this.#level, this.#keyBytes, this.entries, slots, this.#bodies.subarray(0, this.#bodyBytes));
+  }
+
+  begin(boundKey: Uint8Array, boundTail: Uint8Array): void {
+    this.boundKey = boundKey;
+    this.boundTail = boundTail;
+    this.entries = 0;
+    this.#bodyBytes = 0;
+    this.members = 0;
+  }
+}
+
+/** Bulk-loads a B+tree from sorted elements, writing each page once, from left to right. */
+export class TreeBuilder {
+  readonly #pages: ValuePages;
+  readonly #shape: Shape;
+  /** The page being filled at each height, starting with the leaf. */
+  readonly #open: OpenPage[];
+
+  constructor(pages: ValuePages, shape: Shape) {
+    this.#pages = pages;
+    this.#shape = shape;
+    this.#open = [new OpenPage(0, shape, shape.leafBytes)];
+  }
+
+  /** Builds the tree and returns its root. `order` lists the element indexes in tree order. */
+  build(list: ElementBatch, order: Uint32Array): Uint8Array {
+    const { keyBytes, leafBytes } = this.#shape;
+    const [leaf] = this.#open as [OpenPage];
+    for (let i = 0; i < order.length; i += 1) {
+      const member = order[i] as number;
+      if (!leaf.fits(bodyBytes(this.#shape, list.tailBytesOf(member), list.valueBytes, leafBytes))) {
+        this.#close(leaf);
+        // The separator is the shortest prefix that distinguishes the element from its predecessor.
+        const length = list.commonBytes(member, order[i - 1] as number) + 1 - keyBytes;
+        leaf.begin(list.keyOf(member), length > 0 ? list.tailOf(member).subarray(0, length) : EMPTY_BYTES);
+      }
+      leaf.addMember(list, member, this.#pages, leafBytes);
+    }
+    for (let level = 0; level < this.#open.length - 1; level += 1) this.#close(this.#open[level] as OpenPage);
+    return (this.#open.at(-1) as OpenPage).page();
+  }
+
+  /** Stores a finished page and adds it to its parent. */
+  #close(open: OpenPage): void {
+    const { boundKey, boundTail, members } = open;
+    const child = this.#pages.add(open.page());
+    const level = this.#open.indexOf(open) + 1;
+    let parent = this.#open[level];
+    if (parent === undefined) {
+      parent = new OpenPage(level, this.#shape, INNER_BYTES);
+      this.#open.push(parent);
+    }
+    if (!parent.fits(bodyBytes(this.#shape, boundTail.length, 0, INNER_BYTES))) {
+      this.#close(parent);
+      parent.begin(boundKey, boundTail);
+    }
+    // The first entry of a page needs no separator, because the parent holds that bound.
+    const tail = parent.entries === 0 ? EMPTY_BYTES : boundTail;
+    parent.addChild(boundKey, this.#pages.bodyOf(this.#shape, tail, EMPTY_BYTES, INNER_BYTES), child, members);
+  }
+}

@@ -1,0 +1,199 @@
+import { assert, type Slot } from "../../base/index.ts";
+import { bodyOf, childAt, type EntryShape, entriesOf, levelOf, overflowPageAt } from "./page.ts";
+import type { PageEdit } from "./page-edit.ts";
+
+/** The store that holds the pages of all collections. */
+export interface PageStore {
+  /** Returns undefined, and queues the page for fetching, if the page is not in memory. */
+  page(slot: Slot, value: number, page: number): Uint8Array | undefined;
+  /** Returns a collection id that has never been used. */
+  newValue(): number;
+}
+
+/** The store for temporary collections, which are never saved. */
+export const NO_STORE: PageStore = { page: () => undefined, newValue: () => 0 };
+
+/**
+ * Thrown when a required page is not in memory. The command aborts without effect, and restarts once the page is
+ * fetched.
+ */
+export class PageMissing extends Error {
+  override readonly name = "PageMissing";
+}
+
+/**
+ * A single instance is reused, because capturing a stack trace would cost more than the lookup and would not be useful.
+ */
+const MISSING = new PageMissing("a page is not in memory");
+
+/**
+ * The root of an unlinked subtree. It is garbage-collected later, because finding its descendants requires reading it.
+ */
+export interface UnlinkedPage {
+  readonly page: number;
+  /** True if the page may reference children or overflow pages, so that it must be read before it is deleted. */
+  readonly hasMore: boolean;
+  /** True if leaves of the subtree may have overflow pages. */
+  readonly hasOverflowPages: boolean;
+}
+
+export function missPage(): never {
+  throw MISSING;
+}
+
+const NO_PAGES: readonly UnlinkedPage[] = [];
+const NO_CHANGES: ReadonlyMap<number, Uint8Array | null> = new Map();
+
+/**
+ * A command's view of a collection's pages: its own changes, overlaid on the store. Nothing takes effect until the
+ * caller stores `changes` and `edits`.
+ */
+export class ValuePages {
+  readonly #store: PageStore;
+  readonly #slot: Slot;
+  /** The collection's id. */
+  readonly #id: number;
+  /** The number of the next new page. */
+  next: number;
+  /** True if some leaves may have overflow pages, so that leaves must be read before they are deleted. */
+  hasOverflowPages: boolean;
+  #changes: Map<number, Uint8Array | null> | undefined = undefined;
+  unlinked: readonly UnlinkedPage[] = NO_PAGES;
+  /**
+   * Pending edits of pages that are not in `changes`. Reading such a page again yields a copy with the edits applied.
+   */
+  edits: PageEdit[] = [];
+  /** True if a pending edit adds an entry to an inner page. */
+  hasNewEntries = false;
+
+  constructor(store: PageStore, slot: Slot, id: number, next: number, hasOverflowPages: boolean) {
+    this.#store = store;
+    this.#slot = slot;
+    this.#id = id;
+    this.next = next;
+    this.hasOverflowPages = hasOverflowPages;
+  }
+
+  /** New and rewritten pages. Null marks a deleted page. */
+  get changes(): ReadonlyMap<number, Uint8Array | null> {
+    return this.#changes ?? NO_CHANGES;
+  }
+
+  /**
+   * True if the page is in memory. Otherwise the page is queued, so that several missing pages are fetched together.
+   */
+  has(number: number): boolean {
+    return this.isOwn(number) || this.#stored(number) !== undefined;
+  }
+
+  #stored(number: number): Uint8Array | undefined {
+    return this.#store.page(this.#slot, this.#id, number);
+  }
+
+  read(number: number): Uint8Array {
+    const page = this.#read(number);
+    return this.edits.length === 0 ? page : this.#whole(number, page);
+  }
+
+  /** Like `read`, for searches by key: the element counts of an inner page may be out of date. */
+  readEntries(number: number): Uint8Array {
+    const page = this.#read(number);
+    return levelOf(page) > 0 || this.edits.length === 0 ? page : this.#whole(number, page);
+  }
+
+  #whole(number: number, page: Uint8Array): Uint8Array {
+    const edited = this.edited(number, page);
+    if (edited === undefined) return page;
+    this.put(number, edited);
+    return edited;
+  }
+
+  #read(number: number): Uint8Array {
+    const changed = this.#changes?.get(number);
+    if (changed !== undefined) {
+      assert(changed !== null, "a page that is deleted belongs to no tree");
+      return changed;
+    }
+    return this.#stored(number) ?? this.missing();
+  }
+
+  /** Returns a copy of the page with its pending edits applied, or undefined if it has none. */
+  edited(number: number, page: Uint8Array): Uint8Array | undefined {
+    let changed: Uint8Array | undefined;
+    for (const edit of this.edits) if (edit.number === number) changed = edit.applyToCopy(changed ?? page);
+    return changed;
+  }
+
+  missing(): never {
+    return missPage();
+  }
+
+  /** True if this command wrote the page, so that nothing else references it. */
+  isOwn(number: number): boolean {
+    return this.#changes !== undefined && this.#changes.has(number);
+  }
+
+  add(page: Uint8Array): number {
+    const number = this.next;
+    this.next += 1;
+    this.put(number, page);
+    return number;
+  }
+
+  addOverflowPage(rest: Uint8Array): number {
+    this.hasOverflowPages = true;
+    return this.add(rest);
+  }
+
+  /** Encodes an entry's body for a page of at most `limit` bytes, and adds an overflow page if the entry needs one. */
+  bodyOf(shape: EntryShape, tail: Uint8Array, value: Uint8Array, limit: number): Uint8Array {
+    return bodyOf(shape, tail, value, limit, this);
+  }
+
+  put(number: number, page: Uint8Array): void {
+    this.#change(number, page);
+  }
+
+  delete(number: number): void {
+    this.#change(number, null);
+  }
+
+  #change(number: number, page: Uint8Array | null): void {
+    if (this.edits.length > 0) this.forgetEdits(number);
+    if (this.#changes === undefined) this.#changes = new Map();
+    this.#changes.set(number, page);
+  }
+
+  /** Drops the pending edits of a page that is being replaced or deleted. */
+  forgetEdits(number: number): void {
+    this.edits = this.edits.filter((edit) => edit.number !== number);
+  }
+
+  /** Unlinks the subtree with this root, for later garbage collection. */
+  unlink(number: number, level: number): void {
+    const { hasOverflowPages } = this;
+    if (this.unlinked === NO_PAGES) this.unlinked = [];
+    (this.unlinked as UnlinkedPage[]).push({ page: number, hasMore: level > 0 || hasOverflowPages, hasOverflowPages });
+  }
+
+  /** Deletes the overflow pages of a range of entries that are being removed. */
+  deleteOverflowPages(page: Uint8Array, first: number, end: number): void {
+    if (!this.hasOverflowPages) return;
+    for (let i = first; i < end; i += 1) {
+      const rest = overflowPageAt(page, i);
+      if (rest !== 0) this.delete(rest);
+    }
+  }
+}
+
+/** Returns the children and overflow pages that an unlinked page references, for garbage collection. */
+export function pagesBelow(page: Uint8Array, hasOverflowPages: boolean): UnlinkedPage[] {
+  const level = levelOf(page);
+  const below: UnlinkedPage[] = [];
+  for (let i = 0, entries = entriesOf(page); i < entries; i += 1) {
+    const rest = overflowPageAt(page, i);
+    if (rest !== 0) below.push({ page: rest, hasMore: false, hasOverflowPages: false });
+    if (level > 0) below.push({ page: childAt(page, i), hasMore: level > 1 || hasOverflowPages, hasOverflowPages });
+  }
+  return below;
+}

@@ -1,0 +1,46 @@
+import { databaseOf, type KeyspaceId, SLOT_COUNT, type Slot } from "../../base/index.ts";
+import { type DatabaseDependencies, MemoryDatabase, type StoredState } from "./memory-database.ts";
+
+/**
+ * The databases of one keyspace. Database 0 always exists, and its id is the id of the keyspace. The others are created
+ * by their first write. All of them are flushed, discarded and dropped together.
+ */
+export class Databases {
+  readonly zero: MemoryDatabase;
+  readonly #others: Map<number, MemoryDatabase> = new Map();
+  readonly #dependencies: DatabaseDependencies;
+
+  constructor(dependencies: DatabaseDependencies, id: KeyspaceId, stored: StoredState) {
+    this.#dependencies = dependencies;
+    this.zero = new MemoryDatabase(dependencies, 0, id, stored);
+  }
+
+  /** Database 0, then the others in the order of their creation. */
+  get all(): readonly MemoryDatabase[] {
+    return [this.zero, ...this.#others.values()];
+  }
+
+  get(number: number): MemoryDatabase | undefined {
+    return number === 0 ? this.zero : this.#others.get(number);
+  }
+
+  getOrCreate(number: number): MemoryDatabase {
+    return this.get(number) ?? this.add(number, this.#dependencies.newId(), "none");
+  }
+
+  /** Returns the database that the upper bits of `slot` name, or undefined if that database was never written. */
+  forRead(slot: Slot): MemoryDatabase | undefined {
+    return slot < SLOT_COUNT ? this.zero : this.#others.get(databaseOf(slot));
+  }
+
+  /** Returns the database that the upper bits of `slot` name, and creates it if necessary. */
+  forWrite(slot: Slot): MemoryDatabase {
+    return slot < SLOT_COUNT ? this.zero : this.getOrCreate(databaseOf(slot));
+  }
+
+  add(number: number, id: KeyspaceId, stored: StoredState): MemoryDatabase {
+    const database = new MemoryDatabase(this.#dependencies, number, id, stored);
+    this.#others.set(number, database);
+    return database;
+  }
+}

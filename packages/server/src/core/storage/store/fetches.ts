@@ -1,0 +1,388 @@
+import { assert, hashSlotOf, mark, type Slot } from "../../base/index.ts";
+import type { Engine, Env } from "../../env/index.ts";
+import { corruptionError } from "./corruption.ts";
+import type { Databases } from "./databases.ts";
+import { fillStoredKey, KEY_PREFIX_BYTES, type RowCodec } from "./layout.ts";
+import type { Lifecycle } from "./lifecycle.ts";
+import type { MemoryDatabase } from "./memory-database.ts";
+import type { Block } from "./rows/arena.ts";
+import type { KeyIndex } from "./rows/key-index.ts";
+import { ABSENT, type Rows } from "./rows/rows.ts";
+import type { FetchUrgency, Pins, RowNeed } from "./types.ts";
+
+/**
+ * The maximum number of keys in one engine read. Each read costs two messages between threads and one event-loop
+ * iteration.
+ */
+export const FETCH_KEYS_PER_BATCH_MAX = 128;
+/** The maximum number of engine reads in flight for fetches. */
+const FETCH_BATCHES_INFLIGHT_MAX = 2;
+
+/** The parts of a keyspace that a fetch needs. */
+interface FetchSource {
+  readonly databases: Databases;
+  readonly lifecycle: Lifecycle;
+}
+
+/** One call of `Keyspace.fetch`, with the arena blocks that it has pinned. */
+class Fetch implements Pins {
+  readonly #fetches: Fetches;
+  /** A sequence number, in the order of the calls. */
+  readonly number: number;
+  readonly lifecycle: Lifecycle;
+  readonly done: (pins: Pins) => void;
+  readonly blocks: Block[] = [];
+  /** The number of this fetch's row requests that are not complete. */
+  waiting = 0;
+  #released = false;
+
+  constructor(fetches: Fetches, number: number, lifecycle: Lifecycle, done: (pins: Pins) => void) {
+    this.#fetches = fetches;
+    this.number = number;
+    this.lifecycle = lifecycle;
+    this.done = done;
+  }
+
+  release(): void {
+    assert(!this.#released, "pins are released once");
+    this.#released = true;
+    this.#fetches.released(this.blocks);
+  }
+}
+
+/** A queued or running read of one row. Fetches that need the same row share a request. */
+class RowRequest {
+  /** A sequence number, in the order of creation. */
+  readonly number: number;
+  readonly database: MemoryDatabase;
+  readonly keyIndex: KeyIndex;
+  readonly slot: Slot;
+  readonly key: string;
+  readonly name: string;
+  /** The fetches that wait for the row. */
+  readonly fetches: Fetch[] = [];
+  /** True if a fetch needs the value, and not only the head. */
+  withValue = false;
+  /** The highest urgency among the fetches. The request is in that queue, and may still be in less urgent ones. */
+  urgency: FetchUrgency;
+  /** True once the request was sent to the engine, or turned out to be unnecessary. */
+  started = false;
+
+  constructor(
+    number: number,
+    database: MemoryDatabase,
+    keyIndex: KeyIndex,
+    slot: Slot,
+    key: string,
+    name: string,
+    urgency: FetchUrgency,
+  ) {
+    this.number = number;
+    this.database = database;
+    this.keyIndex = keyIndex;
+    this.slot = slot;
+    this.key = key;
+    this.name = name;
+    this.urgency = urgency;
+  }
+}
+
+const URGENCIES: readonly FetchUrgency[] = ["background", "ahead", "now"];
+const isMoreUrgent = (one: FetchUrgency, other: FetchUrgency): boolean =>
+  URGENCIES.indexOf(one) > URGENCIES.indexOf(other);
+
+/** A FIFO queue of row requests. */
+class RequestQueue {
+  #requests: RowRequest[] = [];
+  #head = 0;
+  /** The requests that were put back, with the oldest last. */
+  readonly #requeued: RowRequest[] = [];
+
+  get length(): number {
+    return this.#requeued.length + this.#requests.length - this.#head;
+  }
+
+  get first(): RowRequest | undefined {
+    return this.#requeued.at(-1) ?? this.#requests[this.#head];
+  }
+
+  push(request: RowRequest): void {
+    this.#requests.push(request);
+  }
+
+  /**
+   * Puts requests back at the front, ordered by age. Without that order, the leftovers of two concurrent reads could
+   * starve each other.
+   */
+  putBack(requests: readonly RowRequest[]): void {
+    this.#requeued.push(...requests);
+    this.#requeued.sort((one, other) => other.number - one.number);
+  }
+
+  shift(): void {
+    if (this.#requeued.pop() !== undefined) return;
+    this.#head += 1;
+    if (this.#head < this.#requests.length / 2) return;
+    this.#requests = this.#requests.slice(this.#head);
+    this.#head = 0;
+  }
+}
+
+/** An engine read in flight. */
+interface EngineRead {
+  /** The result of `RowArena.beginEngineRead`. */
+  readonly flushNumber: number;
+}
+
+/**
+ * Reads missing rows from the engine, and batches the requests of one event-loop iteration.
+ *
+ * Memory use is bounded, whatever is requested:
+ * - A large value is discarded on arrival if only its head is needed.
+ * - A caller that needs many values fetches their heads first, and so knows their total size.
+ * - An engine read stops after the value with which it reaches `readBytes`.
+ * - When the cache exceeds its limit by `bytesOverMax` and eviction can free nothing more, only the oldest fetch with
+ *   urgency `now` proceeds, until its command has run and released the pins. Background fetches and prefetches wait. A
+ *   prefetch's entry may never commit, and if it does, it fetches its rows again with `now`.
+ */
+export class Fetches {
+  readonly #env: Env;
+  readonly #engine: Engine;
+  readonly #codec: RowCodec;
+  readonly #rows: Rows;
+  readonly #cacheBytesMax: number;
+  readonly #bytesOverMax: number;
+  readonly #readBytes: number;
+  readonly #queues: Record<FetchUrgency, RequestQueue> = {
+    now: new RequestQueue(),
+    ahead: new RequestQueue(),
+    background: new RequestQueue(),
+  };
+  /** The open requests, by key index and then by slot and key. */
+  readonly #requests: Map<KeyIndex, Map<string, RowRequest>> = new Map();
+  /** The fetches whose rows are all in memory. They complete in the next iteration, never inside `add`. */
+  #ready: Fetch[] = [];
+  /** The engine reads in flight, oldest first. */
+  #reads: EngineRead[] = [];
+  #fetches = 0;
+  #requestCount = 0;
+  /** The number of pins that fetches hold on arena blocks. */
+  pinnedBlocks = 0;
+  misses = 0;
+
+  constructor(
+    env: Env,
+    engine: Engine,
+    codec: RowCodec,
+    rows: Rows,
+    limits: { readonly cacheBytesMax: number; readonly bytesOverMax: number; readonly readBytes: number },
+  ) {
+    this.#env = env;
+    this.#engine = engine;
+    this.#codec = codec;
+    this.#rows = rows;
+    this.#cacheBytesMax = limits.cacheBytesMax;
+    this.#bytesOverMax = limits.bytesOverMax;
+    this.#readBytes = limits.readBytes;
+  }
+
+  add(keyspace: FetchSource, needs: readonly RowNeed[], done: (pins: Pins) => void, urgency: FetchUrgency): void {
+    this.#fetches += 1;
+    const fetch = new Fetch(this, this.#fetches, keyspace.lifecycle, done);
+    for (const need of needs) {
+      const database = keyspace.databases.forRead(need.slot);
+      // A database that was never written has no keys.
+      if (database === undefined) continue;
+      const slot = hashSlotOf(need.slot);
+      const local = slot === need.slot ? need : { ...need, slot };
+      if (!this.#pinIfResident(fetch, keyIndexFor(database, local), local))
+        this.#request(fetch, database, local, urgency);
+    }
+    if (fetch.waiting === 0) this.#ready.push(fetch);
+    this.#env.requestIteration();
+  }
+
+  /** Pins the row if it is in memory. Returns false if the row has to be read from the engine. */
+  #pinIfResident(
+    fetch: Fetch,
+    keyIndex: KeyIndex,
+    { slot, key, headOnly }: Pick<RowNeed, "slot" | "key" | "headOnly">,
+  ): boolean {
+    const rows = this.#rows;
+    rows.key.readText(key);
+    const address = rows.find(keyIndex, slot);
+    if (address === ABSENT) return true;
+    if (address < 0 || (headOnly !== true && rows.row(address) === undefined)) return false;
+    fetch.blocks.push(rows.pin(address));
+    this.pinnedBlocks += 1;
+    return true;
+  }
+
+  #request(fetch: Fetch, database: MemoryDatabase, need: RowNeed, urgency: FetchUrgency): void {
+    const { slot, key, headOnly } = need;
+    const keyIndex = keyIndexFor(database, need);
+    let requests = this.#requests.get(keyIndex);
+    if (requests === undefined) {
+      requests = new Map();
+      this.#requests.set(keyIndex, requests);
+    }
+    const name = String.fromCharCode(slot) + key;
+    let request = requests.get(name);
+    // A request in flight for a head may discard the value, so a fetch that needs the value makes a new request.
+    if (request === undefined || (request.started && headOnly !== true && !request.withValue)) {
+      this.#requestCount += 1;
+      request = new RowRequest(this.#requestCount, database, keyIndex, slot, key, name, urgency);
+      requests.set(name, request);
+      this.#queues[urgency].push(request);
+    } else if (isMoreUrgent(urgency, request.urgency)) {
+      // Raise the urgency of a started request too, because it may be put back into the queue.
+      request.urgency = urgency;
+      if (!request.started) this.#queues[urgency].push(request);
+    }
+    if (headOnly !== true) request.withValue = true;
+    request.fetches.push(fetch);
+    fetch.waiting += 1;
+  }
+
+  released(blocks: readonly Block[]): void {
+    for (const block of blocks) this.#rows.unpin(block);
+    this.pinnedBlocks -= blocks.length;
+    const { now, ahead, background } = this.#queues;
+    const wait = now.length + ahead.length + background.length;
+    if (wait > 0 || this.#rows.arena.cacheBytes > this.#cacheBytesMax) this.#env.requestIteration();
+  }
+
+  /** Starts engine reads and completes fetches. `evicting` says that eviction may still free memory. */
+  runIteration(evicting: boolean): void {
+    const overLimit = this.#rows.arena.cacheBytes > this.#cacheBytesMax + this.#bytesOverMax;
+    if (overLimit) mark("store: fetches wait for memory");
+    const readsMax = overLimit ? 1 : FETCH_BATCHES_INFLIGHT_MAX;
+    while (this.#reads.length < readsMax && !(overLimit && evicting)) {
+      const requests = this.#next(overLimit);
+      if (requests.length === 0) break;
+      this.#start(requests);
+    }
+    const ready = this.#ready;
+    if (ready.length === 0) return;
+    this.#ready = [];
+    for (const fetch of ready) notify(fetch);
+  }
+
+  /** Takes the requests for the next engine read. With `oneFetch`, it takes only those of the oldest urgent fetch. */
+  #next(oneFetch: boolean): RowRequest[] {
+    const requests: RowRequest[] = [];
+    while (requests.length < FETCH_KEYS_PER_BATCH_MAX) {
+      const queue = this.#queue(oneFetch, requests.length);
+      const request = queue.first;
+      if (request === undefined) break;
+      if (!request.started && oneFetch && requests.length > 0 && request.fetches[0] !== requests[0]?.fetches[0]) break;
+      queue.shift();
+      if (request.started) continue;
+      request.started = true;
+      // The row may have been written since it was requested.
+      if (this.#isResident(request)) this.#complete(request, this.#ready);
+      else requests.push(request);
+    }
+    return requests;
+  }
+
+  /**
+   * Chooses the queue to take from. Prefetches normally go first, because a stalled entry delays all later entries,
+   * while a stalled read delays only itself.
+   */
+  #queue(oneFetch: boolean, requests: number): RequestQueue {
+    const { now, ahead, background } = this.#queues;
+    if (oneFetch) return now;
+    if (ahead.length > 0) return ahead;
+    // Background requests never start a second concurrent read, because the next urgent fetch would have to wait.
+    return now.length === 0 && (requests > 0 || this.#reads.length === 0) ? background : now;
+  }
+
+  #isResident({ keyIndex, slot, key, withValue }: RowRequest): boolean {
+    const rows = this.#rows;
+    rows.key.readText(key);
+    const address = rows.find(keyIndex, slot);
+    return address === ABSENT || (address > 0 && (!withValue || rows.row(address) !== undefined));
+  }
+
+  #start(requests: readonly RowRequest[]): void {
+    const read: EngineRead = { flushNumber: this.#rows.arena.beginEngineRead() };
+    this.#reads.push(read);
+    const keys = primaryKeys(requests);
+    const take = (values: readonly (Uint8Array | null | undefined)[], damage?: string): void => {
+      const complete: Fetch[] = [];
+      this.misses += values.length;
+      if (values.length < requests.length) this.#requeue(requests.slice(values.length));
+      for (let i = 0; i < values.length; i += 1) {
+        this.#load(requests[i] as RowRequest, keys[i] as Uint8Array, values[i], damage);
+        this.#complete(requests[i] as RowRequest, complete);
+      }
+      this.#reads = this.#reads.filter((other) => other !== read);
+      this.#rows.arena.endEngineRead(this.#reads[0]?.flushNumber);
+      complete.sort((one, other) => one.number - other.number);
+      for (const fetch of complete) notify(fetch);
+      // The next read can start, and this read may have filled the cache beyond its limit.
+      this.#env.requestIteration();
+    };
+    this.#engine.getMany(keys, take, this.#readBytes);
+  }
+
+  /** Puts back the requests that an engine read skipped because it had reached its byte limit. */
+  #requeue(requests: readonly RowRequest[]): void {
+    mark("store: engine read reaches its byte limit");
+    for (const request of requests) request.started = false;
+    for (const urgency of URGENCIES)
+      this.#queues[urgency].putBack(requests.filter((request) => request.urgency === urgency));
+  }
+
+  /** Finishes a request whose row, or absence, is now in memory, and pins the row for every waiting fetch. */
+  #complete(request: RowRequest, complete: Fetch[]): void {
+    const requests = this.#requests.get(request.keyIndex);
+    if (requests?.get(request.name) === request) requests.delete(request.name);
+    if (requests?.size === 0) this.#requests.delete(request.keyIndex);
+    for (const fetch of request.fetches) {
+      if (!request.keyIndex.dropped)
+        this.#pinIfResident(fetch, request.keyIndex, { slot: request.slot, key: request.key, headOnly: true });
+      fetch.waiting -= 1;
+      if (fetch.waiting === 0) complete.push(fetch);
+    }
+  }
+
+  #load(request: RowRequest, key: Uint8Array, value: Uint8Array | null | undefined, damage: string | undefined): void {
+    const { keyIndex, slot, database, withValue } = request;
+    if (keyIndex.dropped) return;
+    const row = value === undefined || value === null ? undefined : this.#codec.readRow(key, value);
+    if (row === undefined && value !== undefined) {
+      const what = `Group ${database.group}, slot ${slot}, key ${JSON.stringify(request.key)} (keyspace ${database.id})`;
+      // All fetches that wait for one row belong to the same keyspace.
+      const { lifecycle } = request.fetches[0] as Fetch;
+      return lifecycle.reportCorruption(this.#env, corruptionError(what, value === null ? damage : undefined));
+    }
+    this.#rows.key.readText(request.key);
+    // If the row changed during the read, the row in memory is newer than the engine's.
+    if (!this.#rows.load(keyIndex, slot, row ?? null, withValue)) mark("store: row changed while it was fetched");
+  }
+}
+
+const keyIndexFor = (database: MemoryDatabase, { isPage }: RowNeed): KeyIndex =>
+  isPage === true ? database.pageIndex : database.keyIndex;
+
+/** Completes a fetch. The caller of a fetch on a corrupt keyspace is never called back, so release its pins here. */
+function notify(fetch: Fetch): void {
+  if (fetch.lifecycle.state === "corrupt") fetch.release();
+  else fetch.done(fetch);
+}
+
+/** Builds the engine keys of the requests in one buffer, because every cache miss takes this path. */
+function primaryKeys(requests: readonly RowRequest[]): Uint8Array[] {
+  let bytes = 0;
+  for (const { key } of requests) bytes += KEY_PREFIX_BYTES + key.length;
+  const memory = new Uint8Array(bytes);
+  let at = 0;
+  return requests.map(({ keyIndex, slot, key }) => {
+    fillStoredKey(memory, at, keyIndex, slot, key);
+    const start = at;
+    at += KEY_PREFIX_BYTES + key.length;
+    return memory.subarray(start, at);
+  });
+}

@@ -1,0 +1,87 @@
+import { assert, type Index, index } from "../../base/index.ts";
+
+/**
+ * Tracks the applied index of one keyspace on its way to disk: in memory, then durable in the engine's own write-ahead
+ * log (WAL), then in an SSTable.
+ */
+export class FlushState {
+  #applied: Index = index(0);
+  #durableApplied: Index = index(0);
+  /** For each WAL file of the engine that is not in an SSTable yet, the last applied index that was written to it. */
+  readonly #inEngineWal: { readonly log: number; applied: Index }[] = [];
+  #changed = false;
+  #insideCommand = false;
+  #earliestExpiryMs: number = Number.POSITIVE_INFINITY;
+
+  get applied(): Index {
+    return this.#applied;
+  }
+
+  /** The applied index that the engine durably holds. */
+  get durableApplied(): Index {
+    return this.#durableApplied;
+  }
+
+  /** True if a command was applied since the last freeze. */
+  get changed(): boolean {
+    return this.#changed;
+  }
+
+  /** True from a command's first write until its `endCommand`. */
+  get insideCommand(): boolean {
+    return this.#insideCommand;
+  }
+
+  /** The earliest expiry among the keys that were written since the last freeze. */
+  get earliestExpiryMs(): number {
+    return this.#earliestExpiryMs;
+  }
+
+  /** Sets the applied index of rows that the engine already has. */
+  load(applied: Index): void {
+    this.#applied = applied;
+    this.#durableApplied = applied;
+  }
+
+  beginWrite(): void {
+    this.#insideCommand = true;
+  }
+
+  noteExpiry(expiresAtMs: number): void {
+    if (expiresAtMs > 0 && expiresAtMs < this.#earliestExpiryMs) this.#earliestExpiryMs = expiresAtMs;
+  }
+
+  endCommand(applied: Index): void {
+    assert(applied >= this.#applied, "the applied index does not go back");
+    this.#applied = applied;
+    this.#insideCommand = false;
+    this.#changed = true;
+  }
+
+  /** Returns the applied index that belongs to the flush that begins now. */
+  freeze(): Index {
+    assert(!this.#insideCommand, "a flush begins between commands");
+    this.#changed = false;
+    this.#earliestExpiryMs = Number.POSITIVE_INFINITY;
+    return this.#applied;
+  }
+
+  /** Records that a flush up to `applied` is durable in the engine's WAL file number `log`. */
+  written(applied: Index, log: number): void {
+    this.#durableApplied = applied;
+    const last = this.#inEngineWal.at(-1);
+    if (last?.log === log) last.applied = applied;
+    else this.#inEngineWal.push({ log, applied });
+  }
+
+  /**
+   * Records that the engine's WAL files up to number `log` are in SSTables. Returns the applied index that the SSTables
+   * now hold, or undefined if those files contained no flush of this keyspace.
+   */
+  movedToTables(log: number): Index | undefined {
+    const files = this.#inEngineWal;
+    let applied: Index | undefined;
+    while (files[0] !== undefined && files[0].log <= log) applied = files.shift()?.applied;
+    return applied;
+  }
+}

@@ -1,0 +1,36 @@
+import type { Index } from "../../base/index.ts";
+import { KeyspaceStatus } from "./keyspace-records.ts";
+import type { FrozenGeneration } from "./memory-database.ts";
+import type { MemoryKeyspace } from "./memory-keyspace.ts";
+import type { SystemRowChange } from "./system-rows.ts";
+
+/** Everything that a flush writes for one database, except its rows. */
+export interface FrozenDatabase extends FrozenGeneration {
+  readonly keyspace: MemoryKeyspace;
+  readonly status: KeyspaceStatus;
+  /** The applied index and the system rows are stored with database 0. Other databases have neither. */
+  readonly applied: Index | undefined;
+  readonly systemRows: readonly SystemRowChange[];
+}
+
+/** Returns true if the keyspace has changes that no flush has taken. */
+export const needsFlush = ({ flushState, systemRows, databases }: MemoryKeyspace): boolean =>
+  flushState.changed || flushState.insideCommand || systemRows.changed || databases.zero.changed;
+
+/**
+ * Captures the state of a keyspace between two commands, so that one write batch can store it. The result has database
+ * 0 first, then either all other databases or only those that changed.
+ */
+export function freeze(keyspace: MemoryKeyspace, which: "all" | "changed"): FrozenDatabase[] {
+  const { databases } = keyspace;
+  const applied = keyspace.flushState.freeze();
+  const status = keyspace.corruption === undefined ? KeyspaceStatus.live : KeyspaceStatus.corrupt;
+  const frozen: FrozenDatabase[] = [
+    { ...databases.zero.freeze(), keyspace, status, applied, systemRows: keyspace.systemRows.freeze() },
+  ];
+  for (const database of databases.all) {
+    if (database === databases.zero || (which === "changed" && !database.changed)) continue;
+    frozen.push({ ...database.freeze(), keyspace, status: KeyspaceStatus.live, applied: undefined, systemRows: [] });
+  }
+  return frozen;
+}

@@ -1,0 +1,192 @@
+import { KEY_PAGE_BYTES, latin1, mark } from "../../base/index.ts";
+import type { Engine, Env, RangeResult } from "../../env/index.ts";
+import { corruptionError } from "./corruption.ts";
+import { KEY_PREFIX_BYTES, KEYSPACE_PREFIX_BYTES, RowClass, type RowCodec, rowKey } from "./layout.ts";
+import type { Lifecycle } from "./lifecycle.ts";
+import { KEY_PAGES_AT_ONCE_MAX } from "./limits.ts";
+import type { MemoryDatabase } from "./memory-database.ts";
+import { successor } from "./range-reader.ts";
+import { At, DELETED, expiryAt, keyAt, kindIn, slotIn } from "./rows/row-layout.ts";
+import type { Rows } from "./rows/rows.ts";
+import type { FoundKey, KeyCursor, KeyPage, KeyRange } from "./types.ts";
+
+/** The first unflushed rows of a range. */
+interface Unflushed {
+  /** The expiry of each row by name: 0 for no TTL, undefined for a deleted key. */
+  readonly rows: ReadonlyMap<string, number | undefined>;
+  /** The names, sorted. */
+  readonly names: readonly string[];
+  /** True if the range has further unflushed rows. */
+  readonly truncated: boolean;
+}
+
+interface PageRequest {
+  readonly lifecycle: Lifecycle;
+  readonly database: MemoryDatabase;
+  readonly range: KeyRange;
+  readonly done: (page: KeyPage | undefined) => void;
+}
+
+/**
+ * Implements `Store.keys` by merging an engine snapshot with the unflushed rows. Both are captured in the same event,
+ * so the page is consistent whatever is applied, flushed or evicted during the read.
+ *
+ * Each page costs an uninterrupted scan of the memtable and holds its rows in memory. Concurrent reads are therefore
+ * limited; otherwise a few hundred simultaneous SCANs would stall the node.
+ *
+ * A row's name is its engine key without the keyspace id, as a latin1 string, so names sort in the engine's order.
+ */
+export class KeyPages {
+  readonly #env: Env;
+  readonly #engine: Engine;
+  readonly #codec: RowCodec;
+  readonly #memory: Rows;
+  #waiting: PageRequest[] = [];
+  #reading = 0;
+
+  constructor(env: Env, engine: Engine, codec: RowCodec, memory: Rows) {
+    this.#env = env;
+    this.#engine = engine;
+    this.#codec = codec;
+    this.#memory = memory;
+  }
+
+  read(request: PageRequest): void {
+    if (this.#reading < KEY_PAGES_AT_ONCE_MAX) return this.#start(request);
+    mark("store: key page read queued");
+    this.#waiting.push(request);
+  }
+
+  #next(): void {
+    while (this.#reading < KEY_PAGES_AT_ONCE_MAX) {
+      const request = this.#waiting.shift();
+      if (request === undefined) return;
+      // A dropped keyspace has lost its unflushed rows, and the engine's rows alone are not a valid state.
+      if (request.lifecycle.state === "dropped") request.done(undefined);
+      else if (request.lifecycle.state !== "corrupt") this.#start(request);
+    }
+  }
+
+  #start(request: PageRequest): void {
+    const { lifecycle, database, range, done } = request;
+    const { after: after, toSlot, keysMax, withExpiries: withExpiries } = range;
+    const { id } = database;
+    const { corruptionCount } = lifecycle;
+    const start = rowKey(id, after.slot, RowClass.primary, after.key ?? "");
+    const from = after.key === undefined ? start : successor(start);
+    const end = rowKey(id, toSlot, (RowClass.primary + 1) as RowClass, "");
+    const unflushed = this.#unflushed(database, range, nameOf(from), nameOf(end));
+    // If the unflushed rows were truncated, the page must not extend beyond the last of them.
+    const last = unflushed.truncated ? unflushed.names.at(-1) : undefined;
+    const to = last === undefined ? end : successor(keyOf(start, last));
+    const snapshot = this.#engine.snapshot();
+    this.#reading += 1;
+    const limits = { rowsMax: keysMax, bytesMax: KEY_PAGE_BYTES, values: withExpiries };
+    snapshot.range({ from, to, ...limits }, (result) => {
+      snapshot.close();
+      this.#reading -= 1;
+      const isValid = lifecycle.state !== "corrupt" && lifecycle.corruptionCount === corruptionCount;
+      const keys = isValid ? this.#mergeWithUnflushed(request, result, unflushed, withExpiries) : undefined;
+      if (keys === undefined) {
+        // If the keyspace is still live, it was rewritten from memory without loss. Retry on the new generation.
+        if (lifecycle.state === "live") this.#waiting.unshift(request);
+        return this.#next();
+      }
+      const complete = result.complete && !unflushed.truncated;
+      const upTo = result.complete ? last : nameOf((result.rows.at(-1) as RangeResult["rows"][number])[0]);
+      done({ keys, complete, upTo: upTo === undefined ? { slot: toSlot, key: undefined } : cursorOf(upTo) });
+      this.#next();
+    });
+  }
+
+  /** Scans the memtable, whose size is bounded, and never holds more than twice `keysMax` rows. */
+  #unflushed({ keyIndex }: MemoryDatabase, range: KeyRange, from: string, to: string): Unflushed {
+    const { keysMax, toSlot } = range;
+    const fromSlot = range.after.slot;
+    const rows = new Map<string, number | undefined>();
+    let end = to;
+    let endSlot: number = toSlot;
+    let truncated = false;
+    const shorten = (): void => {
+      const names = [...rows.keys()].sort();
+      for (const name of names.splice(keysMax)) rows.delete(name);
+      end = names.at(-1) as string;
+      endSlot = slotOf(end);
+      truncated = true;
+    };
+    this.#memory.eachUnflushed((owner, block, at) => {
+      const flags = block.words[at + At.flags] as number;
+      const slot = slotIn(flags);
+      if (owner !== keyIndex || slot > endSlot || slot < fromSlot) return;
+      const name = slotName(slot) + keyAt(block, at);
+      if (name < from || (truncated ? name > end : name >= end)) return;
+      rows.set(name, kindIn(flags) === DELETED ? undefined : expiryAt(block.words, at));
+      if (rows.size > keysMax * 2) shorten();
+    });
+    if (rows.size > keysMax) shorten();
+    return { rows, names: [...rows.keys()].sort(), truncated };
+  }
+
+  /** Returns the merged keys, or undefined after reporting corruption. */
+  #mergeWithUnflushed(
+    request: PageRequest,
+    { rows, complete, damage }: RangeResult,
+    { rows: newer, names }: Unflushed,
+    withExpiries: boolean,
+  ): FoundKey[] | undefined {
+    const keys: FoundKey[] = [];
+    let next = 0;
+    const takeUpTo = (name: string | undefined): void => {
+      for (; next < names.length; next += 1) {
+        const own = names[next] as string;
+        if (name !== undefined && own > name) return;
+        const expiresAtMs = newer.get(own);
+        if (expiresAtMs !== undefined) keys.push(found(own, expiresAtMs));
+      }
+    };
+    for (const [key, value] of rows) {
+      const name = nameOf(key);
+      takeUpTo(name);
+      if (newer.has(name)) continue;
+      const row = withExpiries ? this.#codec.readRow(key, value) : undefined;
+      if (withExpiries && row === undefined) return this.#reportCorruption(request, `The row ${JSON.stringify(name)}`);
+      keys.push(found(name, row?.expiresAtMs ?? 0));
+    }
+    if (damage !== undefined) return this.#reportCorruption(request, "A key range", damage);
+    if (complete) takeUpTo(undefined);
+    return keys;
+  }
+
+  #reportCorruption({ lifecycle, database }: PageRequest, what: string, where?: string): undefined {
+    const { group, id } = database;
+    lifecycle.reportCorruption(
+      this.#env,
+      corruptionError(`${what} of group ${group} (keyspace ${id}) cannot be used`, where),
+    );
+    return undefined;
+  }
+}
+
+const NAME_PREFIX_LENGTH = KEY_PREFIX_BYTES - KEYSPACE_PREFIX_BYTES;
+
+const slotName = (slot: number): string => String.fromCharCode(slot >>> 8, slot & 0xff, RowClass.primary);
+
+const nameOf = (key: Uint8Array): string => latin1(key.subarray(KEYSPACE_PREFIX_BYTES));
+
+/** Returns the engine key for `name` in the keyspace of the key `like`. */
+function keyOf(like: Uint8Array, name: string): Uint8Array {
+  const key = new Uint8Array(KEYSPACE_PREFIX_BYTES + name.length);
+  key.set(like.subarray(0, KEYSPACE_PREFIX_BYTES));
+  for (let i = 0; i < name.length; i += 1) key[KEYSPACE_PREFIX_BYTES + i] = name.charCodeAt(i);
+  return key;
+}
+
+const slotOf = (name: string): FoundKey["slot"] => ((name.charCodeAt(0) << 8) | name.charCodeAt(1)) as FoundKey["slot"];
+
+const cursorOf = (name: string): KeyCursor => ({ slot: slotOf(name), key: name.slice(NAME_PREFIX_LENGTH) });
+
+const found = (name: string, expiresAtMs: number): FoundKey => ({
+  slot: slotOf(name),
+  key: name.slice(NAME_PREFIX_LENGTH),
+  expiresAtMs,
+});

@@ -1,0 +1,97 @@
+import { assert, mark, type SherdError } from "../../base/index.ts";
+import type { Env } from "../../env/index.ts";
+import { CORRUPTION_ROW, decodeCorruption, encodeCorruption } from "./corruption.ts";
+import type { Databases } from "./databases.ts";
+import type { FlushState } from "./flush-state.ts";
+import type { SystemRows } from "./system-rows.ts";
+import type { KeyspaceOwner } from "./types.ts";
+
+/**
+ * - `staged`: the keyspace receives a snapshot and accepts no other writes.
+ * - `live`: the keyspace serves reads and writes.
+ * - `corrupt`: the keyspace serves no rows, and its fetches never complete. Its system rows still work.
+ * - `dropped`: the keyspace was dropped or replaced, and holds no memory.
+ */
+export type LifecycleState = "staged" | "live" | "corrupt" | "dropped";
+
+/** The state of one keyspace, and what happens to the keyspace when the engine returns corrupt data for it. */
+export class Lifecycle {
+  state: LifecycleState = "live";
+  owner: KeyspaceOwner | undefined;
+  #corruption: SherdError | undefined;
+  #corruptionCount = 0;
+  readonly #databases: Databases;
+  readonly #systemRows: SystemRows;
+  readonly #flushState: FlushState;
+
+  constructor(databases: Databases, systemRows: SystemRows, flushState: FlushState) {
+    this.#databases = databases;
+    this.#systemRows = systemRows;
+    this.#flushState = flushState;
+  }
+
+  /** The reason why the rows were discarded, or why the system rows could not be loaded. */
+  get corruption(): SherdError | undefined {
+    return this.#corruption;
+  }
+
+  /** Counts the reports of corruption. A read of the engine must ignore its result if the count changed meanwhile. */
+  get corruptionCount(): number {
+    return this.#corruptionCount;
+  }
+
+  /**
+   * Handles corrupt data of this keyspace in the engine. The node's other keyspaces are not affected.
+   *
+   * - A keyspace without keys is entirely in memory, so it is rewritten under a new id and nothing is lost.
+   * - The only copy of a shard stops serving but keeps its rows, so that the next start can serve what is readable.
+   * - Any other keyspace discards its rows.
+   */
+  reportCorruption(env: Env, error: SherdError): void {
+    if (this.state !== "live") return;
+    if (this.owner === undefined) env.fatal(error);
+    this.#corruptionCount += 1;
+    if (this.owner.hasRows) {
+      if (!this.owner.isOnlyCopy) return this.discardRows(error);
+      this.state = "corrupt";
+      return this.owner.onCorruption(error);
+    }
+    mark("store: corrupt keyspace rewritten from memory");
+    const { group } = this.#databases.zero;
+    env.log("warn", "rewriting corrupt rows from memory; no data is lost", { group, detail: error.detail });
+    this.renew();
+  }
+
+  discardRows(error: SherdError): void {
+    assert(!this.#flushState.insideCommand, "rows are discarded between commands");
+    mark("store: corrupt rows discarded");
+    this.state = "corrupt";
+    this.#corruption = error;
+    this.renew();
+    this.#systemRows.put(CORRUPTION_ROW, encodeCorruption(error));
+    this.owner?.onCorruption(error);
+  }
+
+  /** Starts a new generation of every database, without keys but with all system rows. */
+  renew(): void {
+    for (const database of this.#databases.all) database.renew();
+    this.#systemRows.rewriteAll();
+  }
+
+  /**
+   * Marks the keyspace as corrupt while the store opens. `error` says why the system rows cannot be loaded; the owner,
+   * which knows of other replicas, then decides whether to discard the rows. Without `error`, the rows were discarded
+   * before this start and a system row holds the reason.
+   */
+  openAsCorrupt(error: SherdError | undefined): void {
+    this.state = "corrupt";
+    this.#corruption = error ?? decodeCorruption(this.#systemRows.get(CORRUPTION_ROW));
+  }
+
+  /** Frees the memory of a keyspace that was dropped or replaced. */
+  drop(): void {
+    this.state = "dropped";
+    for (const database of this.#databases.all) database.release();
+    this.#systemRows.release();
+  }
+}

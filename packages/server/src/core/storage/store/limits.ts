@@ -1,0 +1,33 @@
+import { REPLY_BYTES_MAX, SESSION_REPLY_BYTES_MAX } from "../../base/index.ts";
+
+const KIB = 1024;
+const MIB = 1024 * 1024;
+
+/**
+ * The number of key pages that a node reads concurrently. Each read holds its rows in memory and starts with a scan of
+ * the memtable, which takes 10 ms if the memtable is full.
+ */
+export const KEY_PAGES_AT_ONCE_MAX = 4;
+/** An engine read for a fetch stops once it has this many bytes, because value sizes are not known in advance. */
+export const ENGINE_READ_BYTES: number = 2 * MIB;
+export const MEMTABLE_BYTES_MAX: number = 96 * MIB;
+/**
+ * The number of most recent batch markers that must be present when the store opens. An engine may lose a suffix of its
+ * batches, but a gap means corruption.
+ */
+export const FLUSH_MARKERS_KEPT = 4_096;
+/**
+ * The size limit of a node's key index. A key that is not in memory takes 13 to 24 bytes, so this is enough for about
+ * 100 million keys. Beyond the limit, the store reads the engine for every key that the index lacks.
+ */
+export const KEY_INDEX_BYTES_MAX: number = 2048 * MIB;
+export const SNAPSHOT_CHUNK_BYTES: number = 1 * MIB;
+/**
+ * The largest possible chunk: one byte short of full, plus the largest row, which is a session with a large last reply.
+ */
+export const SNAPSHOT_CHUNK_BYTES_MAX: number =
+  SNAPSHOT_CHUNK_BYTES + SESSION_REPLY_BYTES_MAX + REPLY_BYTES_MAX + 64 * KIB;
+/** The number of rows in one engine read for a snapshot chunk. The main thread converts them in one event. */
+export const SNAPSHOT_ROWS_PER_READ = 500;
+/** The maximum length of a system row's name. */
+export const SYSTEM_NAME_BYTES_MAX = 255;

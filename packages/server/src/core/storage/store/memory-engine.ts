@@ -1,0 +1,329 @@
+import { assert, latin1, latin1Bytes } from "../../base/index.ts";
+import type { Engine, EngineBatch, EngineSnapshot, EngineWatcher, RangeOptions, RangeResult } from "../../env/index.ts";
+import { KEYSPACE_PREFIX_BYTES } from "./layout.ts";
+import { MemoryTables } from "./memory-tables.ts";
+
+/** Keys are latin1 strings, so string order equals byte order. */
+type Rows = Map<string, Uint8Array>;
+
+/** The key prefix of the store's own rows. */
+const STORE_ROWS = "\0\0\0\0";
+
+/** The state that survives a crash. */
+export interface MemoryImage {
+  readonly rows: ReadonlyMap<string, Uint8Array>;
+  readonly tables?: MemoryTables;
+}
+
+/** The previous values of the rows that a batch changed. */
+type Undo = ReadonlyMap<string, Uint8Array | undefined>;
+
+/**
+ * An in-memory engine for the simulator and for tests. `schedule` controls all timing. A request takes effect in one
+ * scheduled step and completes in a later one, so other events can come in between, as with a real disk.
+ */
+export class MemoryEngine implements Engine {
+  readonly #schedule: (run: () => void) => void;
+  readonly #rows: Rows;
+  readonly #batchesPerLog: number;
+  readonly #tables: MemoryTables;
+  #watcher: EngineWatcher | undefined;
+  /** The number of the current WAL file. Earlier files count as flushed to SSTables. */
+  #log = 1;
+  readonly #undoLog: Undo[] = [];
+  /** The sorted keys, which may include deleted ones. The next range read merges `#added` into them. */
+  #sorted: string[] = [];
+  #added: string[] = [];
+  #writing = false;
+  #compacting = false;
+  #running = 0;
+  #dead = false;
+  #closing: (() => void) | undefined;
+
+  constructor(schedule: (run: () => void) => void, image?: MemoryImage, batchesPerLog = 1) {
+    this.#schedule = schedule;
+    this.#batchesPerLog = batchesPerLog;
+    this.#rows = new Map(image?.rows);
+    this.#tables = image?.tables ?? new MemoryTables();
+    this.#added = [...this.#rows.keys()];
+  }
+
+  /**
+   * Simulates a power failure: durable writes remain, and no request in flight completes. The last `lost` batches of
+   * the current WAL file are lost too, as if that file were corrupt.
+   */
+  crash(lost = 0): MemoryImage {
+    this.#dead = true;
+    const rows = new Map(this.#rows);
+    for (const undo of this.#undoLog.splice(Math.max(0, this.#undoLog.length - lost)).reverse()) {
+      for (const [key, value] of undo) {
+        if (value === undefined) rows.delete(key);
+        else rows.set(key, value);
+      }
+    }
+    return { rows, tables: this.#tables };
+  }
+
+  watch(watcher: EngineWatcher): void {
+    this.#watcher = watcher;
+    this.#compact();
+  }
+
+  flushMemtable(done: () => void): void {
+    this.#request(
+      () => undefined,
+      () => {
+        this.#beginLog();
+        done();
+      },
+    );
+  }
+
+  #beginLog(): void {
+    this.#undoLog.length = 0;
+    this.#log += 1;
+    this.#watcher?.onFlushedToTables(this.#log - 1);
+  }
+
+  /** Flips one bit of a random value. Returns false if there is no value to corrupt. */
+  flipBit(random32: () => number): boolean {
+    const rows = [...this.#rows].filter(([, value]) => value.length > 0);
+    const row = rows[random32() % Math.max(1, rows.length)];
+    if (row === undefined) return false;
+    const [key, value] = row;
+    const damaged = value.slice();
+    const at = random32() % damaged.length;
+    damaged[at] = (damaged[at] as number) ^ (1 << (random32() % 8));
+    this.#rows.set(key, damaged);
+    return true;
+  }
+
+  /**
+   * Makes up to `rowsMax` consecutive rows of one random keyspace unreadable. A compaction meets them soon. Returns
+   * false if no keyspace has rows.
+   */
+  loseRows(random32: () => number, rowsMax: number): boolean {
+    this.#sort();
+    const names = this.#sorted.filter((name) => this.#rows.has(name) && !name.startsWith(STORE_ROWS));
+    const first = names[random32() % Math.max(1, names.length)];
+    if (first === undefined) return false;
+    const keyspace = first.slice(0, KEYSPACE_PREFIX_BYTES);
+    const from = names.indexOf(first);
+    const lost = names.slice(from, from + 1 + (random32() % rowsMax)).filter((name) => name.startsWith(keyspace));
+    this.damage(first, `${lost.at(-1)}\0`);
+    return true;
+  }
+
+  /** Makes all rows in the range [from, to) unreadable. */
+  damage(from: string, to: string): void {
+    this.#tables.damage(from, to);
+    this.#compact();
+  }
+
+  /** Starts a compaction, which pauses on the unreadable ranges until the watcher resumes it. */
+  #compact(): void {
+    const { damages } = this.#tables;
+    const watcher = this.#watcher;
+    if (damages.length === 0 || watcher === undefined || this.#compacting) return;
+    this.#compacting = true;
+    this.#schedule(() => {
+      if (!this.#dead) watcher.onCorruption(damages, () => this.#leaveOut(damages.length));
+    });
+  }
+
+  #leaveOut(known: number): void {
+    this.#compacting = false;
+    // More ranges have become unreadable, and the watcher does not know about them yet.
+    if (this.#tables.damages.length > known) return this.#compact();
+    for (const [name, value] of this.#tables.leaveOut()) {
+      if (value === undefined) this.#rows.delete(name);
+      else {
+        if (!this.#rows.has(name)) this.#added.push(name);
+        this.#rows.set(name, value);
+      }
+    }
+  }
+
+  getMany(
+    keys: readonly Uint8Array[],
+    done: (values: (Uint8Array | null | undefined)[], damage?: string) => void,
+    bytesMax: number = Number.POSITIVE_INFINITY,
+  ): void {
+    const names = keys.map(latin1);
+    let where: string | undefined;
+    const read = (name: string): Uint8Array | null | undefined => {
+      const lost = this.#tables.lost(name);
+      where ??= lost;
+      return lost === undefined ? this.#rows.get(name)?.slice() : null;
+    };
+    const readSome = (): (Uint8Array | null | undefined)[] => {
+      const values: (Uint8Array | null | undefined)[] = [];
+      let bytes = 0;
+      for (const name of names) {
+        const value = read(name);
+        values.push(value);
+        bytes += value?.length ?? 0;
+        if (bytes >= bytesMax) break;
+      }
+      return values;
+    };
+    this.#request(readSome, (values) => done(values, where));
+  }
+
+  range(options: RangeOptions, done: (result: RangeResult) => void): void {
+    const bounds = copyBounds(options);
+    this.#request(() => {
+      this.#sort();
+      return readRange(this.#sorted, this.#rows, this.#tables, bounds);
+    }, done);
+  }
+
+  batch(): EngineBatch {
+    return new MemoryBatch((changes, done) => {
+      assert(!this.#writing, "one batch is written at a time");
+      this.#writing = true;
+      this.#request(
+        () => this.#apply(changes),
+        () => {
+          this.#writing = false;
+          done(this.#log);
+          if (this.#undoLog.length >= this.#batchesPerLog) this.#beginLog();
+        },
+      );
+    });
+  }
+
+  snapshot(): EngineSnapshot {
+    const rows = new Map(this.#rows);
+    const sorted = [...rows.keys()].sort();
+    let open = true;
+    return {
+      range: (options, done) => {
+        assert(open, "a closed snapshot is not read");
+        const bounds = copyBounds(options);
+        this.#request(() => readRange(sorted, rows, this.#tables, bounds), done);
+      },
+      close: () => {
+        open = false;
+      },
+    };
+  }
+
+  sizeBytes(done: (bytes: number) => void): void {
+    this.#request(() => {
+      let bytes = 0;
+      for (const [key, value] of this.#rows) bytes += key.length + value.length;
+      return bytes;
+    }, done);
+  }
+
+  close(done: () => void): void {
+    this.#closing = done;
+    this.#request(
+      () => undefined,
+      () => undefined,
+    );
+  }
+
+  #request<T>(effect: () => T, done: (result: T) => void): void {
+    assert(!this.#dead, "an engine is not used after its crash");
+    this.#running += 1;
+    this.#schedule(() => {
+      if (this.#dead) return;
+      const result = effect();
+      this.#schedule(() => {
+        if (this.#dead) return;
+        this.#running -= 1;
+        done(result);
+        if (this.#running === 0) this.#closing?.();
+      });
+    });
+  }
+
+  #apply(changes: ReadonlyMap<string, Uint8Array | undefined>): void {
+    this.#undoLog.push(new Map([...changes.keys()].map((key) => [key, this.#rows.get(key)])));
+    for (const [key, value] of changes) {
+      this.#tables.written(key, this.#rows.get(key));
+      if (value === undefined) {
+        this.#rows.delete(key);
+        continue;
+      }
+      if (!this.#rows.has(key)) this.#added.push(key);
+      this.#rows.set(key, value);
+    }
+  }
+
+  #sort(): void {
+    if (this.#added.length === 0) return;
+    // A key that was deleted and written again is in both lists.
+    this.#sorted = [...new Set([...this.#sorted.filter((key) => this.#rows.has(key)), ...this.#added])].sort();
+    this.#added = [];
+  }
+}
+
+class MemoryBatch implements EngineBatch {
+  readonly #changes: Map<string, Uint8Array | undefined> = new Map();
+  readonly #write: (changes: ReadonlyMap<string, Uint8Array | undefined>, done: (log: number) => void) => void;
+  rows = 0;
+
+  constructor(write: (changes: ReadonlyMap<string, Uint8Array | undefined>, done: (log: number) => void) => void) {
+    this.#write = write;
+  }
+
+  put(key: Uint8Array, value: Uint8Array): void {
+    this.rows += 1;
+    this.#changes.set(latin1(key), value.slice());
+  }
+
+  delete(key: Uint8Array): void {
+    this.rows += 1;
+    this.#changes.set(latin1(key), undefined);
+  }
+
+  write(done: (log: number) => void): void {
+    this.#write(this.#changes, done);
+  }
+}
+
+interface Bounds {
+  readonly from: string;
+  readonly to: string;
+  readonly rowsMax: number;
+  readonly bytesMax: number;
+  readonly values: boolean;
+}
+
+const copyBounds = (options: RangeOptions): Bounds => ({
+  ...options,
+  from: latin1(options.from),
+  to: latin1(options.to),
+});
+
+function readRange(sorted: readonly string[], rows: Rows, tables: MemoryTables, bounds: Bounds): RangeResult {
+  const damage = tables.lostWithin(bounds.from, bounds.to);
+  const found: [Uint8Array, Uint8Array][] = [];
+  let bytes = 0;
+  for (let at = lowerBound(sorted, bounds.from); at < sorted.length; at += 1) {
+    const name = sorted[at] as string;
+    if (name >= bounds.to) break;
+    const value = rows.get(name);
+    if (value === undefined || (damage !== undefined && tables.lost(name) !== undefined)) continue;
+    if (found.length >= bounds.rowsMax || bytes >= bounds.bytesMax) {
+      return { rows: found, complete: false, damage };
+    }
+    found.push([latin1Bytes(name), bounds.values ? value.slice() : new Uint8Array(0)]);
+    bytes += name.length + (bounds.values ? value.length : 0);
+  }
+  return { rows: found, complete: true, damage };
+}
+
+function lowerBound(sorted: readonly string[], key: string): number {
+  let low = 0;
+  let high = sorted.length;
+  while (low < high) {
+    const middle = (low + high) >>> 1;
+    if ((sorted[middle] as string) < key) low = middle + 1;
+    else high = middle;
+  }
+  return low;
+}

@@ -1,0 +1,198 @@
+import {
+  assert,
+  databaseOf,
+  type GroupId,
+  hashSlotOf,
+  type Index,
+  KEY_BYTES_MAX,
+  type KeyspaceId,
+  mark,
+  type ReplicaId,
+  type SherdError,
+  type Slot,
+} from "../../base/index.ts";
+import { Databases } from "./databases.ts";
+import type { Fetches } from "./fetches.ts";
+import { FlushState } from "./flush-state.ts";
+import { Lifecycle } from "./lifecycle.ts";
+import type { DatabaseDependencies, MemoryDatabase, StoredState } from "./memory-database.ts";
+import type { Rows } from "./rows/rows.ts";
+import { SystemRows } from "./system-rows.ts";
+import {
+  type FetchUrgency,
+  type Keyspace,
+  type KeyspaceOwner,
+  NO_ROW,
+  type Pins,
+  type Row,
+  type RowHead,
+  type RowKind,
+  type RowNeed,
+} from "./types.ts";
+
+/**
+ * Implements `Keyspace` by routing each call to one of four parts: the databases, the system rows, the flush state and
+ * the lifecycle. The rest of the store uses these parts directly.
+ */
+export class MemoryKeyspace implements Keyspace {
+  readonly group: GroupId;
+  readonly replica: ReplicaId;
+  readonly databases: Databases;
+  readonly systemRows: SystemRows = new SystemRows();
+  readonly flushState: FlushState = new FlushState();
+  readonly lifecycle: Lifecycle;
+  readonly #rows: Rows;
+  readonly #fetches: Fetches;
+
+  constructor(dependencies: DatabaseDependencies, fetches: Fetches, id: KeyspaceId, stored: StoredState) {
+    this.group = dependencies.group;
+    this.replica = dependencies.replica;
+    this.databases = new Databases(dependencies, id, stored);
+    this.lifecycle = new Lifecycle(this.databases, this.systemRows, this.flushState);
+    this.#rows = dependencies.rows;
+    this.#fetches = fetches;
+  }
+
+  get id(): KeyspaceId {
+    return this.databases.zero.id;
+  }
+
+  database(number: number): MemoryDatabase | undefined {
+    return this.databases.get(number);
+  }
+
+  // --- reading
+
+  get(slot: Slot, key: Uint8Array, isShared = true): Row | null | undefined {
+    const database = this.databases.forRead(slot);
+    return database === undefined ? null : database.get(hashSlotOf(slot), key, isShared);
+  }
+
+  head(slot: Slot, key: Uint8Array): RowHead | null | undefined {
+    const database = this.databases.forRead(slot);
+    return database === undefined ? null : database.head(hashSlotOf(slot), key);
+  }
+
+  expiryOf(slot: Slot, key: Uint8Array): number | undefined {
+    const database = this.databases.forRead(slot);
+    return database === undefined ? NO_ROW : database.expiryOf(hashSlotOf(slot), key);
+  }
+
+  kindOf(slot: Slot, key: Uint8Array): RowKind | undefined {
+    return this.databases.forRead(slot)?.kindOf(hashSlotOf(slot), key);
+  }
+
+  page(slot: Slot, name: Uint8Array, isShared: boolean): Uint8Array | null | undefined {
+    const database = this.databases.forRead(slot);
+    return database === undefined ? null : database.page(hashSlotOf(slot), name, isShared);
+  }
+
+  get lastAddress(): number {
+    return this.#rows.address;
+  }
+
+  accessCountOf(key: Uint8Array): number {
+    this.#rows.key.read(key);
+    return this.#rows.frequencies.estimate(this.#rows.key.tag);
+  }
+
+  addPrefetchKey(slot: Slot, bytes: Uint8Array, from: number, to: number): void {
+    const database = this.databases.get(databaseOf(slot));
+    if (database === undefined || to - from > KEY_BYTES_MAX) return;
+    this.#rows.key.read(bytes, from, to);
+    this.#rows.prefetcher.add(database.keyIndex, hashSlotOf(slot), this.#rows.key.tag);
+  }
+
+  prefetchKeys(): void {
+    this.#rows.prefetcher.run();
+  }
+
+  fetch(needs: readonly RowNeed[], done: (pins: Pins) => void, urgency: FetchUrgency = "now"): void {
+    assert(this.lifecycle.state !== "dropped", "a dropped keyspace is not read");
+    this.#fetches.add(this, needs, done, urgency);
+  }
+
+  // --- writing
+
+  put(slot: Slot, key: Uint8Array, row: Row): void {
+    this.#beginWrite();
+    this.flushState.noteExpiry(row.expiresAtMs);
+    this.databases.forWrite(slot).put(hashSlotOf(slot), key, row);
+  }
+
+  delete(slot: Slot, key: Uint8Array): void {
+    this.#beginWrite();
+    this.databases.forWrite(slot).put(hashSlotOf(slot), key, null);
+  }
+
+  putPage(slot: Slot, name: Uint8Array, page: Uint8Array | null): void {
+    this.#beginWrite();
+    this.databases.forWrite(slot).putPage(hashSlotOf(slot), name, page);
+  }
+
+  editInPlace(slot: Slot, name: Uint8Array, length: number, version?: number, address = 0): Uint8Array | undefined {
+    const database = this.databases.forRead(slot);
+    if (database === undefined) return undefined;
+    this.#beginWrite();
+    return database.editInPlace(hashSlotOf(slot), name, length, version, address);
+  }
+
+  setFieldExpiry(slot: Slot, key: Uint8Array, beforeMs: number, afterMs: number): void {
+    this.databases.forWrite(slot).setFieldExpiry(hashSlotOf(slot), key, beforeMs, afterMs);
+  }
+
+  clear(number?: number): void {
+    this.#beginWrite();
+    for (const database of this.databases.all) {
+      if (number !== undefined && database.number !== number) continue;
+      mark("store: database cleared");
+      database.renew();
+      if (database.number === 0) this.systemRows.rewriteAll();
+    }
+  }
+
+  #beginWrite(): void {
+    assert(this.lifecycle.state === "live", "only a live keyspace is written");
+    this.flushState.beginWrite();
+  }
+
+  applied(at: Index): void {
+    this.flushState.endCommand(at);
+  }
+
+  get appliedIndex(): Index {
+    return this.flushState.applied;
+  }
+
+  // --- system rows
+
+  system(name: string): Uint8Array | undefined {
+    return this.systemRows.get(name);
+  }
+
+  systemNames(prefix: string): string[] {
+    return this.systemRows.names(prefix);
+  }
+
+  putSystem(name: string, bytes: Uint8Array): void {
+    this.systemRows.put(name, bytes);
+  }
+
+  deleteSystem(name: string): void {
+    this.systemRows.delete(name);
+  }
+
+  // --- lifecycle
+
+  setOwner(owner: KeyspaceOwner): void {
+    this.lifecycle.owner = owner;
+  }
+
+  get corruption(): SherdError | undefined {
+    return this.lifecycle.corruption;
+  }
+
+  discardRows(error: SherdError): void {
+    this.lifecycle.discardRows(error);
+  }
+}

@@ -1,0 +1,167 @@
+import { ByteReader, type Index, index, type KeyspaceId, keyspaceId, latin1, SherdError } from "../../base/index.ts";
+import type { Engine, Env, RangeResult } from "../../env/index.ts";
+import { corruptionError } from "./corruption.ts";
+import { type KeyspaceRecord, readKeyspaceRecord, STORE_FORMAT } from "./keyspace-records.ts";
+import {
+  KEY_PREFIX_BYTES,
+  keyClass,
+  keyspaceStart,
+  RowClass,
+  type RowCodec,
+  STORE_KEYSPACE,
+  systemStart,
+} from "./layout.ts";
+import { FLUSH_MARKERS_KEPT } from "./limits.ts";
+import { RangeReader } from "./range-reader.ts";
+import { markerName } from "./write-queue.ts";
+
+/** The content of the store's own rows when the store opens. */
+export interface StoreState {
+  /** False if the engine is empty and does not even have the format row. */
+  readonly used: boolean;
+  readonly records: KeyspaceRecord[];
+  readonly nextKeyspace: KeyspaceId;
+  readonly lastMarker: number;
+}
+
+const READ_LIMITS = { rowsMax: 1_000, bytesMax: 1 << 20, values: true };
+
+/** Reads and validates the store's own rows. Stops the node if they are corrupt or have another format. */
+export function readStoreRows(env: Env, engine: Engine, codec: RowCodec, done: (found: StoreState) => void): void {
+  const records: KeyspaceRecord[] = [];
+  const markers = new Map<string, number>();
+  let format: number | undefined;
+  let nextKeyspace = keyspaceId(1);
+
+  const take = (key: Uint8Array, value: Uint8Array): void => {
+    const bytes = plainOrFatal(env, codec, key, value, "the store's own rows");
+    const name = key.subarray(KEY_PREFIX_BYTES);
+    switch (keyClass(key)) {
+      case RowClass.format:
+        // The format row sorts first. Check it at once, because rows of another format may look corrupt.
+        format = new ByteReader(bytes).u32();
+        if (format !== STORE_FORMAT) {
+          env.fatal(new SherdError("SHERD_DATA_FORMAT", `The store has format ${format}, expected ${STORE_FORMAT}.`));
+        }
+        break;
+      case RowClass.nextKeyspace:
+        nextKeyspace = keyspaceId(new ByteReader(bytes).u32());
+        break;
+      case RowClass.keyspace:
+        records.push(readKeyspaceRecord(name, bytes));
+        break;
+      case RowClass.marker:
+        markers.set(latin1(name), new ByteReader(bytes).u64());
+        break;
+      default:
+        env.fatal(
+          new SherdError("SHERD_STORE_DAMAGED", `One of the store's own rows has the unknown class ${keyClass(key)}.`),
+        );
+    }
+  };
+  const validate = (unreadable: string | undefined): void => {
+    if (unreadable !== undefined) env.fatal(corruptionError("The store's own rows cannot be read", unreadable));
+    if (format === undefined) return refuseForeign(env, engine, records.length + markers.size, done);
+    done({ used: true, records, nextKeyspace, lastMarker: checkMarkers(env, markers) });
+  };
+  eachRow(engine, keyspaceStart(STORE_KEYSPACE), keyspaceStart(STORE_KEYSPACE + 1), take, validate);
+}
+
+/** Checks that an engine without a format row is empty. */
+function refuseForeign(env: Env, engine: Engine, ownRows: number, done: (found: StoreState) => void): void {
+  const everything = { ...READ_LIMITS, from: new Uint8Array(0), to: keyspaceStart(0xffff_ffff), rowsMax: 1 };
+  engine.range(everything, ({ rows, damage }) => {
+    if (rows.length > 0 || damage !== undefined || ownRows > 0) {
+      env.fatal(new SherdError("SHERD_STORE_DAMAGED", "The store has rows, but its format row is missing."));
+    }
+    done({ used: false, records: [], nextKeyspace: keyspaceId(1), lastMarker: 0 });
+  });
+}
+
+/** Checks that the markers of the last FLUSH_MARKERS_KEPT batches have no gap. Returns the last batch number. */
+function checkMarkers(env: Env, markers: ReadonlyMap<string, number>): number {
+  let last = 0;
+  for (const number of markers.values()) last = Math.max(last, number);
+  for (let number = last; number > Math.max(0, last - FLUSH_MARKERS_KEPT); number -= 1) {
+    if (markers.get(markerName(number)) === number) continue;
+    env.fatal(new SherdError("SHERD_STORE_DAMAGED", `Batch ${number} is missing although batch ${last} is there.`));
+  }
+  return last;
+}
+
+/** The system rows and the applied index of one keyspace, or the reason why they cannot be used. */
+export interface LoadedSystemRows {
+  readonly rows: ReadonlyMap<string, Uint8Array>;
+  readonly applied: Index;
+  readonly damage: SherdError | undefined;
+}
+
+export function readSystemRows(
+  engine: Engine,
+  codec: RowCodec,
+  { keyspace, group }: KeyspaceRecord,
+  done: (found: LoadedSystemRows) => void,
+): void {
+  readSystem(engine, codec, keyspace, ({ rows, applied, unusable }) => {
+    const reason = unusable ?? (applied === undefined ? "the applied index is missing" : undefined);
+    if (reason === undefined) return done({ rows, applied: applied as Index, damage: undefined });
+    const detail = `The system rows of group ${group} (keyspace ${keyspace}) cannot be used: ${reason}.`;
+    done({ rows: new Map(), applied: index(0), damage: new SherdError("SHERD_STORE_DAMAGED", detail) });
+  });
+}
+
+/**
+ * Reads the system rows of a keyspace. `applied` is undefined if the applied index is missing. `unusable` describes the
+ * corruption, if there is any.
+ */
+export function readSystem(
+  engine: Engine,
+  codec: RowCodec,
+  keyspace: KeyspaceId,
+  done: (found: {
+    readonly rows: Map<string, Uint8Array>;
+    readonly applied: Index | undefined;
+    readonly unusable: string | undefined;
+  }) => void,
+): void {
+  const rows = new Map<string, Uint8Array>();
+  let applied: Index | undefined;
+  let checksumFailure: string | undefined;
+  const take = (key: Uint8Array, value: Uint8Array): void => {
+    const bytes = codec.readPlain(key, value);
+    if (bytes === undefined) checksumFailure = "a row has a wrong checksum";
+    else if (keyClass(key) === RowClass.applied) applied = new ByteReader(bytes).u64() as Index;
+    else rows.set(latin1(key.subarray(KEY_PREFIX_BYTES)), bytes);
+  };
+  eachRow(
+    engine,
+    systemStart(keyspace, RowClass.system),
+    systemStart(keyspace, RowClass.applied + 1),
+    take,
+    (unreadable) => done({ rows, applied, unusable: unreadable ?? checksumFailure }),
+  );
+}
+
+function plainOrFatal(env: Env, codec: RowCodec, key: Uint8Array, value: Uint8Array, where: string): Uint8Array {
+  const bytes = codec.readPlain(key, value);
+  if (bytes !== undefined) return bytes;
+  env.fatal(new SherdError("SHERD_STORE_DAMAGED", `A row among ${where} has a wrong checksum.`));
+}
+
+/** Calls `take` for each row of a range. `done` gets the file and offset if the engine cannot read the range. */
+function eachRow(
+  engine: Engine,
+  from: Uint8Array,
+  to: Uint8Array,
+  take: (key: Uint8Array, value: Uint8Array) => void,
+  done: (unreadable: string | undefined) => void,
+): void {
+  const reader = new RangeReader(engine, { ...READ_LIMITS, from, to });
+  const onRange = ({ rows, complete, damage }: RangeResult): void => {
+    if (damage !== undefined) return done(damage);
+    for (const [key, value] of rows) take(key, value);
+    if (complete) done(undefined);
+    else reader.next(onRange);
+  };
+  reader.next(onRange);
+}

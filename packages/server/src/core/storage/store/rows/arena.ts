@@ -1,0 +1,114 @@
+import { assert, FLUSH_BYTES } from "../../../base/index.ts";
+import { type BlockMemory, FIRST_WORD } from "./row-layout.ts";
+
+/** A block has 256 KiB. This is the most memory that a view of one small value can keep alive. */
+export const BLOCK_WORDS = 65_536;
+/**
+ * An address is a block number and an offset in 8-byte units. It has 31 bits, so that V8 keeps it as a small integer,
+ * and can address 16 GiB.
+ */
+const OFFSET_BITS = 15;
+const BLOCKS_MAX = 2 ** 16;
+
+/** The size of a CPU cache line. */
+const LINE_WORDS = 16;
+
+export const blockOf = (address: number): number => address >>> OFFSET_BITS;
+export const wordOf = (address: number): number => (address & ((1 << OFFSET_BITS) - 1)) << 1;
+export const addressOf = (blockNumber: number, word: number): number => (blockNumber << OFFSET_BITS) | (word >> 1);
+
+export class Block implements BlockMemory {
+  readonly words: Int32Array;
+  readonly bytes: Uint8Array;
+  /** The buffer of both views. It is cached because the `buffer` getter of a typed array calls into the runtime. */
+  readonly buffer: ArrayBufferLike;
+  /** The payloads that have their own buffer. Their rows store an index into this array. */
+  readonly external: (Uint8Array | undefined)[] = [];
+  /** The word at which the next row is written. */
+  top: number = FIRST_WORD;
+  /** The number of words in rows that a key index points to. */
+  live = 0;
+  /** The number of pins that keep the block in memory. */
+  pins = 0;
+  /** True if replies, which are sent later, may reference the block's memory. */
+  isShared = false;
+  /** The number of the flush that writes the block's rows. */
+  readonly flushNumber: number;
+
+  constructor(words: Int32Array, flushNumber: number) {
+    this.words = words;
+    this.buffer = words.buffer;
+    this.bytes = new Uint8Array(this.buffer);
+    this.flushNumber = flushNumber;
+  }
+}
+
+/** The limit of the pool of free block memory, which is the size of one flush. */
+const SPARE_WORDS_MAX = FLUSH_BYTES / 4;
+
+/**
+ * Allocates blocks and finds them by number. The memory of a freed block is reused, unless replies may still reference
+ * it. Allocating new memory for every block would trigger full garbage collections in V8.
+ */
+export class Arena {
+  readonly words: number;
+  readonly #blocks: (Block | undefined)[] = [];
+  /** The words of each block, by block number. This saves `touch` one dependent load. */
+  readonly #memory: (Int32Array | undefined)[] = [];
+  readonly #free: number[] = [];
+  /** The memory of freed blocks. It is not zeroed. */
+  readonly #spare: Int32Array[] = [];
+  count = 0;
+
+  constructor(words: number) {
+    this.words = words;
+  }
+
+  /** An upper bound of all block numbers, exclusive. */
+  get end(): number {
+    return this.#blocks.length;
+  }
+
+  of(address: number): Block {
+    return this.#blocks[blockOf(address)] as Block;
+  }
+
+  find(number: number): Block | undefined {
+    return this.#blocks[number];
+  }
+
+  /** Loads the block objects and the first cache lines of the rows at `count` addresses. See `CachePrefetcher`. */
+  touch(addresses: Int32Array, count: number): number {
+    const memory = this.#memory;
+    const last = this.words - 1;
+    let seen = 0;
+    for (let i = 0; i < count; i += 1) seen ^= this.of(addresses[i] as number).pins;
+    for (let i = 0; i < count; i += 1) {
+      const address = addresses[i] as number;
+      const words = memory[blockOf(address)] as Int32Array;
+      const at = wordOf(address);
+      seen ^= (words[at] as number) ^ (words[(at + LINE_WORDS) & last] as number);
+      seen ^= words[(at + 2 * LINE_WORDS) & last] as number;
+    }
+    return seen;
+  }
+
+  add(flushNumber: number): number {
+    const number = this.#free.pop() ?? this.#blocks.length;
+    assert(number < BLOCKS_MAX, "the arena stays within its address range");
+    const words = this.#spare.pop() ?? new Int32Array(this.words);
+    this.#memory[number] = words;
+    this.#blocks[number] = new Block(words, flushNumber);
+    this.count += 1;
+    return number;
+  }
+
+  remove(number: number): void {
+    const { isShared, words } = this.#blocks[number] as Block;
+    if (!isShared && this.#spare.length * this.words < SPARE_WORDS_MAX) this.#spare.push(words);
+    this.#blocks[number] = undefined;
+    this.#memory[number] = undefined;
+    this.#free.push(number);
+    this.count -= 1;
+  }
+}

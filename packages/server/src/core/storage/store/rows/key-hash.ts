@@ -1,0 +1,145 @@
+import { KEY_BYTES_MAX } from "../../../base/index.ts";
+
+const T0 = 0x6c79_6765;
+const T1 = 0x7465_6462;
+
+/**
+ * Holds the current key as 32-bit words, together with its hash. The hash is HalfSipHash-1-3 with a random seed, so
+ * clients cannot provoke collisions. One object serves all keys without allocating: call a `read` method, then use the
+ * fields.
+ */
+export class KeyHash {
+  /** The key, four bytes per word, padded with zeros. */
+  readonly words: Int32Array = new Int32Array(KEY_BYTES_MAX / 4 + 1);
+  /** The key's length in bytes, or -1 before the first key. */
+  length = -1;
+  /** 30 bits of the hash, followed by the bits 01. A tag is therefore never 0, and has one bit free for a flag. */
+  tag = 0;
+  readonly #seed0: number;
+  readonly #seed1: number;
+  /** The state of the hash function, from which `fingerprint` derives further bits on demand. */
+  #v0 = 0;
+  #v1 = 0;
+  #v2 = 0;
+  #v3 = 0;
+  #fingerprint = 0;
+
+  constructor(seed0: number, seed1: number) {
+    this.#seed0 = seed0 | 0;
+    this.#seed1 = seed1 | 0;
+  }
+
+  /**
+   * Loads the key in `bytes[from, to)`. A command looks its key up several times, so an unchanged key is not rehashed.
+   */
+  read(bytes: Uint8Array, from = 0, to: number = bytes.length): void {
+    const length = to - from;
+    const full = length >> 2;
+    const { words } = this;
+    let differs = length !== this.length;
+    for (let i = 0, at = from; i < full; i += 1, at += 4) {
+      const word =
+        (bytes[at] as number) |
+        ((bytes[at + 1] as number) << 8) |
+        ((bytes[at + 2] as number) << 16) |
+        ((bytes[at + 3] as number) << 24);
+      if (words[i] === word) continue;
+      words[i] = word;
+      differs = true;
+    }
+    let last = 0;
+    for (let i = to - 1, end = from + full * 4; i >= end; i -= 1) last = (last << 8) | (bytes[i] as number);
+    if (words[full] === last && !differs) return;
+    words[full] = last;
+    this.#hash(length);
+  }
+
+  /** Loads a key from a latin1 string. */
+  readText(key: string): void {
+    const { words } = this;
+    const { length } = key;
+    const full = length >> 2;
+    for (let i = 0, at = 0; i < full; i += 1, at += 4) {
+      words[i] =
+        key.charCodeAt(at) |
+        (key.charCodeAt(at + 1) << 8) |
+        (key.charCodeAt(at + 2) << 16) |
+        (key.charCodeAt(at + 3) << 24);
+    }
+    let last = 0;
+    for (let i = length - 1, end = full * 4; i >= end; i -= 1) last = (last << 8) | key.charCodeAt(i);
+    words[full] = last;
+    this.#hash(length);
+  }
+
+  /** Loads a key that is already in the layout of `words`. */
+  readWords(source: Int32Array, from: number, length: number): void {
+    const full = length >> 2;
+    const { words } = this;
+    for (let i = 0; i < full; i += 1) words[i] = source[from + i] as number;
+    words[full] = (length & 3) === 0 ? 0 : (source[from + full] as number);
+    this.#hash(length);
+  }
+
+  /** 29 further bits of the hash, as a negative number whose two low bits are free for flags. */
+  get fingerprint(): number {
+    if (this.#fingerprint === 0) this.#fingerprint = (this.#more() | 0x8000_0000) & ~3;
+    return this.#fingerprint;
+  }
+
+  #hash(length: number): void {
+    const { words } = this;
+    let v0 = this.#seed0;
+    let v1 = this.#seed1 ^ 0xee;
+    let v2 = T0 ^ this.#seed0;
+    let v3 = T1 ^ this.#seed1;
+    const full = length >> 2;
+    for (let i = 0; i <= full; i += 1) {
+      // The last word includes the length, as SipHash specifies.
+      const word = i < full ? (words[i] as number) : (words[i] as number) | (length << 24);
+      v3 ^= word;
+      v0 = (v0 + v1) | 0;
+      v1 = ((v1 << 5) | (v1 >>> 27)) ^ v0;
+      v0 = (v0 << 16) | (v0 >>> 16);
+      v2 = (v2 + v3) | 0;
+      v3 = ((v3 << 8) | (v3 >>> 24)) ^ v2;
+      v0 = (v0 + v3) | 0;
+      v3 = ((v3 << 7) | (v3 >>> 25)) ^ v0;
+      v2 = (v2 + v1) | 0;
+      v1 = ((v1 << 13) | (v1 >>> 19)) ^ v2;
+      v2 = (v2 << 16) | (v2 >>> 16);
+      v0 ^= word;
+    }
+    this.length = length;
+    this.#fingerprint = 0;
+    this.#v0 = v0;
+    this.#v1 = v1;
+    this.#v2 = v2 ^ 0xee;
+    this.#v3 = v3;
+    this.tag = (this.#more() & ~3) | 1;
+  }
+
+  #more(): number {
+    let v0 = this.#v0;
+    let v1 = this.#v1;
+    let v2 = this.#v2;
+    let v3 = this.#v3;
+    for (let round = 0; round < 3; round += 1) {
+      v0 = (v0 + v1) | 0;
+      v1 = ((v1 << 5) | (v1 >>> 27)) ^ v0;
+      v0 = (v0 << 16) | (v0 >>> 16);
+      v2 = (v2 + v3) | 0;
+      v3 = ((v3 << 8) | (v3 >>> 24)) ^ v2;
+      v0 = (v0 + v3) | 0;
+      v3 = ((v3 << 7) | (v3 >>> 25)) ^ v0;
+      v2 = (v2 + v1) | 0;
+      v1 = ((v1 << 13) | (v1 >>> 19)) ^ v2;
+      v2 = (v2 << 16) | (v2 >>> 16);
+    }
+    this.#v0 = v0;
+    this.#v1 = v1 ^ 0xdd;
+    this.#v2 = v2;
+    this.#v3 = v3;
+    return v1 ^ v3;
+  }
+}

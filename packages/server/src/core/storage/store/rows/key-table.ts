@@ -1,0 +1,244 @@
+import { SLOT_COUNT } from "../../../base/index.ts";
+import { ENTRY_WORDS, LOG_MAX, LOG_MIN, type TableMemory } from "./table-memory.ts";
+
+/** Table references are allocated in groups of this many slots, so a shard with few slots needs little memory. */
+const BLOCK_SLOTS = 256;
+/** The header of a table without entries, which counts only itself. */
+const NO_ENTRIES = 4;
+
+/**
+ * The directory of extendible hashing, for a slot with too many keys for one table. The tag's upper bits select the
+ * table.
+ */
+interface Directory {
+  /** Shifting a tag right by this gives its index in `tables`. */
+  shift: number;
+  /** The tables. An element is 0 if its table became empty and was freed. */
+  tables: Int32Array;
+  /** The local depth of each table: the number of upper bits that all of its tags share. */
+  depths: Uint8Array;
+}
+
+/**
+ * The hash tables of one key index. Each slot has one or more open-addressing tables with linear probing. An entry has
+ * two words: a tag and a value (`entry.ts`). The low bits of a tag are 01, and the caller may use the second bit as a
+ * flag.
+ *
+ * A table doubles until it has 2,048 entries and then splits, so no insertion moves more entries than that, however the
+ * keys are distributed over the slots.
+ */
+export class KeyTable {
+  /** The memory of the table that `seek` found. It is valid until the next `seek`, `add` or `remove`. */
+  words: Int32Array = new Int32Array(0);
+  #base = 0;
+  #mask = 0;
+  /** The number of entries. */
+  size = 0;
+  readonly #memory: TableMemory;
+  /** For each slot: its table, 0 if it has none, or the bitwise complement of its directory's number. */
+  readonly #heads: (Int32Array | undefined)[] = new Array<Int32Array | undefined>(SLOT_COUNT / BLOCK_SLOTS).fill(
+    undefined,
+  );
+  readonly #directories: Directory[] = [];
+
+  constructor(memory: TableMemory) {
+    this.#memory = memory;
+  }
+
+  /** Returns the offset in `words` of the first entry with this tag, or -1. */
+  seek(slot: number, tag: number): number {
+    const table = this.tableOf(slot, tag);
+    if (table === 0) {
+      this.#mask = 0;
+      return -1;
+    }
+    this.words = this.#memory.words(table);
+    this.#base = table & 0xffff;
+    this.#mask = (1 << this.#memory.logOf(table)) - 1;
+    return this.#probe(tag, (tag >>> 2) & this.#mask);
+  }
+
+  /** Returns the next entry with this tag after the one at `at`, or -1. */
+  next(tag: number, at: number): number {
+    return this.#probe(tag, ((at - this.#base) / ENTRY_WORDS + 1) & this.#mask);
+  }
+
+  #probe(tag: number, from: number): number {
+    const { words } = this;
+    const base = this.#base;
+    const mask = this.#mask;
+    for (let i = from; ; i = (i + 1) & mask) {
+      const at = base + i * ENTRY_WORDS;
+      const word = words[at] as number;
+      if (word === 0) return -1;
+      if ((word & ~2) === tag) return at;
+    }
+  }
+
+  /** Adds an entry, even if the tag is already present, and returns its offset in `words`. */
+  add(slot: number, tag: number): number {
+    this.seek(slot, tag);
+    while (this.#mask === 0 || this.#count() >= ((this.#mask + 1) * 3) >> 2) {
+      this.#grow(slot, tag);
+      this.seek(slot, tag);
+    }
+    this.size += 1;
+    (this.words as Int32Array)[this.#base] = (this.words[this.#base] as number) + 4;
+    return insert(this.words, this.#base, this.#mask, tag);
+  }
+
+  /**
+   * Entry 0 of a table is its header. It holds the count shifted left by 2, so it looks neither empty nor like a tag.
+   */
+  #count(): number {
+    return (this.words[this.#base] as number) >> 2;
+  }
+
+  /**
+   * Removes the entry that `seek` or `next` found. Later entries move up (backward-shift deletion), so there are no
+   * tombstones. A table is freed with its last entry.
+   */
+  remove(slot: number, found: number): void {
+    const { words } = this;
+    const tag = words[found] as number;
+    const base = this.#base;
+    const mask = this.#mask;
+    this.size -= 1;
+    words[base] = (words[base] as number) - 4;
+    if (words[base] === NO_ENTRIES) {
+      this.#memory.release(this.tableOf(slot, tag));
+      return this.#setTable(slot, tag, 0);
+    }
+    let hole = (found - base) / ENTRY_WORDS;
+    for (let i = (hole + 1) & mask; ; i = (i + 1) & mask) {
+      const from = base + i * ENTRY_WORDS;
+      const word = words[from] as number;
+      if (word === 0) break;
+      if (i === 0 || ((i - (word >>> 2)) & mask) < ((i - hole) & mask)) continue;
+      const to = base + hole * ENTRY_WORDS;
+      words[to] = word;
+      words[to + 1] = words[from + 1] as number;
+      hole = i;
+    }
+    words.fill(0, base + hole * ENTRY_WORDS, base + (hole + 1) * ENTRY_WORDS);
+  }
+
+  /** Frees all tables. */
+  clear(): void {
+    for (const heads of this.#heads) {
+      if (heads === undefined) continue;
+      for (const head of heads) if (head > 0) this.#memory.release(head);
+    }
+    for (const { tables } of this.#directories) {
+      for (const table of new Set(tables)) if (table !== 0) this.#memory.release(table);
+    }
+    this.#heads.fill(undefined);
+    this.#directories.length = 0;
+    this.#mask = 0;
+    this.size = 0;
+  }
+
+  #grow(slot: number, tag: number): void {
+    const memory = this.#memory;
+    const old = this.tableOf(slot, tag);
+    const log = old === 0 ? LOG_MIN - 1 : memory.logOf(old);
+    if (log === LOG_MAX) this.#split(this.#directoryOf(slot, old), old, tag);
+    else {
+      const table = this.#newTable(log + 1);
+      if (old !== 0) this.#move(old, table, table, 0);
+      this.#setTable(slot, tag, table);
+    }
+    if (old !== 0) memory.release(old);
+  }
+
+  #newTable(log: number): number {
+    const table = this.#memory.allocate(log);
+    this.#memory.words(table)[table & 0xffff] = NO_ENTRIES;
+    return table;
+  }
+
+  /** Returns the table for a tag, or 0 if there is none. */
+  tableOf(slot: number, tag: number): number {
+    const heads = this.#heads[slot >>> 8];
+    const head = heads === undefined ? 0 : (heads[slot & 0xff] as number);
+    if (head >= 0) return head;
+    const { tables, shift } = this.#directories[~head] as Directory;
+    return tables[tag >>> shift] as number;
+  }
+
+  #setTable(slot: number, tag: number, table: number): void {
+    let heads = this.#heads[slot >>> 8];
+    if (heads === undefined) {
+      heads = new Int32Array(BLOCK_SLOTS);
+      this.#heads[slot >>> 8] = heads;
+    }
+    const head = heads[slot & 0xff] as number;
+    if (head >= 0) heads[slot & 0xff] = table;
+    else {
+      const directory = this.#directories[~head] as Directory;
+      const { from, to } = directoryRangeOf(directory, tag);
+      directory.tables.fill(table, from, to);
+    }
+  }
+
+  /** Returns the slot's directory. If the slot has none, this creates one for `table`, the slot's only table. */
+  #directoryOf(slot: number, table: number): Directory {
+    const heads = this.#heads[slot >>> 8] as Int32Array;
+    const head = heads[slot & 0xff] as number;
+    if (head < 0) return this.#directories[~head] as Directory;
+    const made = { shift: 31, tables: Int32Array.of(table, table), depths: new Uint8Array(2) };
+    heads[slot & 0xff] = ~(this.#directories.push(made) - 1);
+    return made;
+  }
+
+  /** Splits a full table by the next bit of the tags, and doubles the directory if necessary. */
+  #split(directory: Directory, old: number, tag: number): void {
+    const depth = directory.depths[tag >>> directory.shift] as number;
+    if (32 - directory.shift === depth) {
+      const { tables, depths } = directory;
+      directory.shift -= 1;
+      directory.tables = Int32Array.from({ length: tables.length * 2 }, (_, at) => tables[at >> 1] as number);
+      directory.depths = Uint8Array.from({ length: tables.length * 2 }, (_, at) => depths[at >> 1] as number);
+    }
+    const [zero, one] = [this.#newTable(LOG_MAX), this.#newTable(LOG_MAX)];
+    this.#move(old, zero, one, 31 - depth);
+    const { from, to } = directoryRangeOf(directory, tag);
+    const middle = (from + to) / 2;
+    directory.tables.fill(zero, from, middle);
+    directory.tables.fill(one, middle, to);
+    directory.depths.fill(depth + 1, from, to);
+  }
+
+  /** Moves all entries of `old` to `zero` or `one`, depending on the given bit of their tag. */
+  #move(old: number, zero: number, one: number, bit: number): void {
+    const from = this.#memory.words(old);
+    const start = old & 0xffff;
+    const end = start + (ENTRY_WORDS << this.#memory.logOf(old));
+    for (let at = start + ENTRY_WORDS; at < end; at += ENTRY_WORDS) {
+      const word = from[at] as number;
+      if (word === 0) continue;
+      const table = ((word >>> bit) & 1) === 0 ? zero : one;
+      const words = this.#memory.words(table);
+      const base = table & 0xffff;
+      words[base] = (words[base] as number) + 4;
+      const to = insert(words, base, (1 << this.#memory.logOf(table)) - 1, word);
+      words[to + 1] = from[at + 1] as number;
+    }
+  }
+}
+
+/** Returns the range of directory elements that point to the table of this tag. */
+function directoryRangeOf({ shift, depths }: Directory, tag: number): { readonly from: number; readonly to: number } {
+  const at = tag >>> shift;
+  const count = 2 ** (32 - shift - (depths[at] as number));
+  const from = at - (at % count);
+  return { from, to: from + count };
+}
+
+function insert(words: Int32Array, base: number, mask: number, tag: number): number {
+  let i = (tag >>> 2) & mask;
+  while (words[base + i * ENTRY_WORDS] !== 0) i = (i + 1) & mask;
+  const at = base + i * ENTRY_WORDS;
+  words[at] = tag;
+  return at;
+}

@@ -1,0 +1,324 @@
+import { hasOwnBuffer } from "../../../base/index.ts";
+import type { Row } from "../types.ts";
+import { type Arena, addressOf, type Block, wordOf } from "./arena.ts";
+import type { KeyHash } from "./key-hash.ts";
+import { At, capacityBits, expiryAt, FIRST_WORD, Flag, HEAD_WORDS, payloadAt, sizeAt } from "./row-layout.ts";
+
+/** The flush number of blocks whose rows came from the engine or are already flushed. */
+const CLEAN = 0;
+/** A payload of at least this share of a block gets its own buffer, so it is not copied when its row moves. */
+const EXTERNAL_SHARE = 1 / 32;
+
+/** Selects the kind of block for a row: unflushed changes, or cached rows that the engine also has. */
+export type Target = "changes" | "clean";
+
+/**
+ * Writes and moves rows in arena blocks, and accounts for their memory.
+ *
+ * Each block has the number of the flush that writes it. Changes go to blocks with the `active` number, and these
+ * blocks are the memtable. When a flush completes, its blocks become part of the cache without any copying.
+ */
+export class RowArena {
+  readonly #arena: Arena;
+  /** Payloads of at least this size are external: they have their own buffer. */
+  readonly externalBytesMin: number;
+  /** The flush number of new changes. All flushes up to `#flushed` are durable. */
+  active = 1;
+  #flushed = 0;
+  /**
+   * Blocks from this flush number on are not evicted, because their rows may be newer than an engine read in flight.
+   */
+  #heldFrom = Number.POSITIVE_INFINITY;
+  /** The block that is being filled for each target, or -1 if the next row starts a new block. */
+  readonly #open: Record<Target, number> = { changes: -1, clean: -1 };
+  /** The size of all external payloads, and of those in active and in frozen blocks. */
+  #externalBytes = 0;
+  #activeExternalBytes = 0;
+  #frozenExternalBytes = 0;
+  /** External payloads of overwritten rows that the flush in flight still needs. */
+  #supersededExternal: { readonly block: Block; readonly number: number }[] = [];
+  /** The number of active blocks, and of the blocks that the flush in flight is writing. */
+  #activeBlocks = 0;
+  #frozenBlocks = 0;
+  /** The size of the live rows in those blocks. */
+  #activeBytes = 0;
+  #frozenBytes = 0;
+  /** The number of live rows in active blocks, and the number of writes since the last freeze. */
+  activeRows = 0;
+  activeWrites = 0;
+  /**
+   * Increases whenever the evictor may have new work: a block was started, or a flush or an engine read released
+   * blocks.
+   */
+  version = 0;
+  /** The rows and words written since the evictor last ran. */
+  readonly written: { rows: number; words: number } = { rows: 0, words: 0 };
+  /** The highest value of `cacheBytes` after a cache block was added. */
+  cacheBytesPeak = 0;
+
+  constructor(arena: Arena) {
+    this.#arena = arena;
+    // Tests use small blocks, which must still hold a row with the longest key.
+    this.externalBytesMin = Math.max(1_024, arena.words * 4 * EXTERNAL_SHARE);
+  }
+
+  /** The size of the rows that are not durable in the engine. */
+  get unflushedBytes(): number {
+    return this.#activeBytes + this.#frozenBytes;
+  }
+
+  /** The size of the rows that no flush has frozen yet. */
+  get activeBytes(): number {
+    return this.#activeBytes;
+  }
+
+  /** The size of all flushed blocks and of their external payloads. */
+  get cacheBytes(): number {
+    const pages = this.#arena.count - this.#activeBlocks - this.#frozenBlocks;
+    return pages * this.words * 4 + this.#externalBytes - this.#activeExternalBytes - this.#frozenExternalBytes;
+  }
+
+  /** The size of a block in words. */
+  get words(): number {
+    return this.#arena.words;
+  }
+
+  /** An upper bound of all block numbers, exclusive. */
+  get end(): number {
+    return this.#arena.end;
+  }
+
+  find(number: number): Block | undefined {
+    return this.#arena.find(number);
+  }
+
+  of(address: number): Block {
+    return this.#arena.of(address);
+  }
+
+  /** Writes a row for `key`, with a payload capacity of at least `capacityBytes`. Returns the row's address. */
+  write(
+    target: Target,
+    key: KeyHash,
+    keyIndex: number,
+    slot: number,
+    row: Row,
+    flags: number,
+    capacityBytes = 0,
+  ): number {
+    const { kind, expiresAtMs, version, payload } = row;
+    const { length, tag, words: keyWordsOf } = key;
+    const keyWords = (length + 3) >> 2;
+    const headOnly = flags === Flag.headOnly;
+    const external = !headOnly && payload.length >= this.externalBytesMin;
+    let bodyWords = (Math.max(payload.length, capacityBytes) + 3) >> 2;
+    if (external) bodyWords = 1;
+    else if (headOnly) bodyWords = 0;
+    const size = (HEAD_WORDS + keyWords + bodyWords + 1) & ~1;
+    const address = this.#allocate(target, size);
+    const block = this.#arena.of(address);
+    const { words } = block;
+    const at = wordOf(address);
+    if (at === FIRST_WORD) this.version += 1;
+    this.written.rows += 1;
+    this.written.words += size;
+    const expiryHigh = Math.floor(expiresAtMs / 2 ** 32);
+    const versionHigh = Math.floor(version / 2 ** 32);
+    words[at + At.tag] = tag;
+    words[at + At.flags] = slot | (kind << 14) | flags | (external ? Flag.external : 0);
+    words[at + At.length] = payload.length;
+    words[at + At.keyLength] = length | (expiryHigh << 11);
+    words[at + At.expiry] = expiresAtMs - expiryHigh * 2 ** 32;
+    words[at + At.version] = version - versionHigh * 2 ** 32;
+    words[at + At.versionHigh] = versionHigh | (capacityBytes > 0 ? capacityBits(bodyWords) : 0);
+    words[at + At.keyIndex] = keyIndex;
+    const keyAt = at + HEAD_WORDS;
+    for (let i = 0; i < keyWords; i += 1) words[keyAt + i] = keyWordsOf[i] as number;
+    const body = keyAt + keyWords;
+    if (external) {
+      // A payload that has its own buffer is taken over without a copy.
+      words[body] = block.external.push(hasOwnBuffer(payload) ? payload : payload.slice()) - 1;
+      this.#externalBytes += payload.length;
+    } else if (!headOnly) block.bytes.set(payload, body * 4);
+    if (target === "changes") {
+      this.#countActive(size, external ? payload.length : 0);
+      this.activeWrites += 1;
+    }
+    return address;
+  }
+
+  /** Allocates `size` words for a row and returns their address. */
+  #allocate(target: Target, size: number): number {
+    let number = this.#open[target];
+    let block = number < 0 ? undefined : this.#arena.find(number);
+    if (block === undefined || block.top + size > this.words) {
+      number = this.#arena.add(target === "changes" ? this.active : CLEAN);
+      block = this.#arena.find(number) as Block;
+      this.#open[target] = number;
+      if (target === "changes") this.#activeBlocks += 1;
+      else this.cacheBytesPeak = Math.max(this.cacheBytesPeak, this.cacheBytes);
+    }
+    const at = block.top;
+    block.top = at + size;
+    block.live += size;
+    return addressOf(number, at);
+  }
+
+  /** Accounts for a row that was added to an active block. */
+  #countActive(words: number, externalBytes: number): void {
+    this.activeRows += 1;
+    this.#activeBytes += words * 4 + externalBytes;
+    this.#activeExternalBytes += externalBytes;
+  }
+
+  /** Copies a row to the current block of its kind, and returns the new address. */
+  copy(from: Block, at: number): number {
+    const { words } = from;
+    const size = sizeAt(words, at);
+    const changed = from.flushNumber === this.active;
+    const address = this.#allocate(changed ? "changes" : "clean", size);
+    const block = this.#arena.of(address);
+    const to = wordOf(address);
+    block.words.set(words.subarray(at, at + size), to);
+    const flags = words[at + At.flags] as number;
+    let externalBytes = 0;
+    if ((flags & Flag.external) !== 0) {
+      const payload = from.external[words[payloadAt(words, at)] as number] as Uint8Array;
+      block.words[payloadAt(words, at) - at + to] = block.external.push(payload) - 1;
+      externalBytes = payload.length;
+      this.#externalBytes += externalBytes;
+    }
+    if (changed) this.#countActive(size, externalBytes);
+    return address;
+  }
+
+  /** Copies a row without its payload, and returns the new address. */
+  copyHead(from: Block, at: number): number {
+    const { words } = from;
+    const size = (payloadAt(words, at) - at + 1) & ~1;
+    const address = this.#allocate("clean", size);
+    const block = this.#arena.of(address);
+    const to = wordOf(address);
+    block.words.set(words.subarray(at, at + size), to);
+    block.words[to + At.flags] = ((words[at + At.flags] as number) & ~Flag.external) | Flag.headOnly;
+    return address;
+  }
+
+  /** Returns the key's expiry as the engine's expiry index has it after the flush in flight, or 0 if it has none. */
+  indexedExpiry(address: number): number {
+    const { words, flushNumber } = this.#arena.of(address);
+    const at = wordOf(address);
+    const known = flushNumber !== this.active || ((words[at + At.flags] as number) & Flag.indexed) !== 0;
+    return known ? expiryAt(words, at) : 0;
+  }
+
+  /** Releases a row that its key index no longer points to. */
+  forget(address: number): void {
+    const block = this.#arena.of(address);
+    const { words } = block;
+    const at = wordOf(address);
+    const size = sizeAt(words, at);
+    const flags = words[at + At.flags] as number;
+    const { flushNumber } = block;
+    words[at + At.flags] = flags | (flushNumber === this.active ? Flag.dead : Flag.superseded);
+    block.live -= size;
+    const externalBytes = (flags & Flag.external) === 0 ? 0 : (words[at + At.length] as number);
+    if (flushNumber === this.active) {
+      this.activeRows -= 1;
+      this.#activeBytes -= size * 4 + externalBytes;
+      this.#activeExternalBytes -= externalBytes;
+    }
+    if (externalBytes === 0) return;
+    const number = words[payloadAt(words, at)] as number;
+    if (flushNumber > this.#flushed && flushNumber !== this.active) this.#supersededExternal.push({ block, number });
+    else this.#dropExternal(block, number);
+  }
+
+  #dropExternal(block: Block, number: number): void {
+    this.#externalBytes -= (block.external[number] as Uint8Array).length;
+    block.external[number] = undefined;
+  }
+
+  // --- flushes
+
+  /** Assigns all changes so far to the flush that begins, and returns their blocks. */
+  freeze(): Block[] {
+    const blocks: Block[] = [];
+    for (let number = 0; number < this.end; number += 1) {
+      const block = this.#arena.find(number);
+      if (block?.flushNumber === this.active) blocks.push(block);
+    }
+    this.active += 1;
+    this.#open.changes = -1;
+    this.#frozenBytes = this.#activeBytes;
+    this.#frozenExternalBytes = this.#activeExternalBytes;
+    this.#frozenBlocks = this.#activeBlocks;
+    this.activeRows = 0;
+    this.activeWrites = 0;
+    this.#activeBytes = 0;
+    this.#activeExternalBytes = 0;
+    this.#activeBlocks = 0;
+    return blocks;
+  }
+
+  /** Records that the frozen blocks are durable in the engine. */
+  flushed(): void {
+    this.version += 1;
+    this.#flushed = this.active - 1;
+    this.#frozenBytes = 0;
+    this.#frozenExternalBytes = 0;
+    this.#frozenBlocks = 0;
+    for (const { block, number } of this.#supersededExternal) this.#dropExternal(block, number);
+    this.#supersededExternal = [];
+  }
+
+  /** Returns true if the flush with this number is durable. */
+  isFlushed(flushNumber: number): boolean {
+    return flushNumber <= this.#flushed;
+  }
+
+  /**
+   * Keeps all later changes in memory until `endEngineRead`, so that the read's older result cannot replace them.
+   * Returns the flush number to pass to that method.
+   */
+  beginEngineRead(): number {
+    const { active } = this;
+    if (active < this.#heldFrom) this.#heldFrom = active;
+    return active;
+  }
+
+  /** Ends an engine read. `oldest` is the flush number of the oldest read still in flight, if there is one. */
+  endEngineRead(oldest: number | undefined): void {
+    if (this.isFlushed(this.#heldFrom)) this.version += 1;
+    this.#heldFrom = oldest ?? Number.POSITIVE_INFINITY;
+  }
+
+  // --- freeing blocks
+
+  /** Returns the block if its rows may be moved or evicted now. */
+  idle(number: number): Block | undefined {
+    const block = this.#arena.find(number);
+    if (block === undefined || block.pins > 0 || number === this.#open.changes || number === this.#open.clean) {
+      return undefined;
+    }
+    const { flushNumber } = block;
+    const flushed = this.isFlushed(flushNumber) && flushNumber < this.#heldFrom;
+    return flushed || flushNumber === this.active ? block : undefined;
+  }
+
+  /**
+   * Stops filling the current cache block, so that it can be evicted too. Returns false if there is none or it is
+   * pinned.
+   */
+  closeClean(): boolean {
+    const { clean } = this.#open;
+    if (clean < 0 || (this.#arena.find(clean) as Block).pins > 0) return false;
+    this.#open.clean = -1;
+    return true;
+  }
+
+  remove(number: number): void {
+    if (this.#arena.find(number)?.flushNumber === this.active) this.#activeBlocks -= 1;
+    this.#arena.remove(number);
+  }
+}

@@ -1,0 +1,123 @@
+import { latin1 } from "../../../base/index.ts";
+
+/** The memory of one arena block. */
+export interface BlockMemory {
+  readonly words: Int32Array;
+  readonly bytes: Uint8Array;
+  readonly buffer: ArrayBufferLike;
+  readonly external: readonly (Uint8Array | undefined)[];
+}
+
+/**
+ * The layout of a row in an arena block, in 32-bit words:
+ *
+ *   0  tag
+ *   1  slot (14 bits), kind (8 bits), flags
+ *   2  payload length
+ *   3  key length (11 bits), upper 21 bits of the expiry
+ *   4  lower 32 bits of the expiry
+ *   5  lower 32 bits of the version
+ *   6  upper 21 bits of the version, payload capacity in words (11 bits; 0 if it equals the length)
+ *   7  number of the key index
+ *   8  the key, then the payload or its index in `Block.external`
+ *
+ * After a row is written, only its flags change, except that `Rows.editInPlace` edits collections.
+ */
+export const HEAD_WORDS = 8;
+/** The offset of a block's first row. It is not 0, so that no row has the address 0. */
+export const FIRST_WORD = 2;
+
+export const At = {
+  tag: 0,
+  flags: 1,
+  length: 2,
+  keyLength: 3,
+  expiry: 4,
+  version: 5,
+  versionHigh: 6,
+  keyIndex: 7,
+} as const;
+
+/** The flags of a row in memory. They are not stored in the engine. */
+export const Flag: Readonly<Record<"dead" | "superseded" | "external" | "headOnly" | "indexed" | "shared", number>> = {
+  /** The row was overwritten before a flush froze it, so no flush writes it. */
+  dead: 1 << 22,
+  /** The row was overwritten or moved after a flush froze it. */
+  superseded: 1 << 23,
+  /** The payload has its own buffer. */
+  external: 1 << 24,
+  /** The payload is only in the engine, but its length is known. */
+  headOnly: 1 << 25,
+  /** The expiry index already has this row's expiry, or will have it after the flush in flight. */
+  indexed: 1 << 26,
+  /** A reply may reference the payload, so it must not be edited in place. */
+  shared: 1 << 27,
+};
+const VERSION_BITS = 21;
+const CAPACITY_WORDS_MAX = 2 ** 11 - 1;
+export const CAPACITY_BYTES_MAX: number = CAPACITY_WORDS_MAX * 4;
+export const GONE: number = Flag.dead | Flag.superseded;
+
+/** The kind of a tombstone, which stays in memory at least until it is flushed. */
+export const DELETED = 0;
+
+export const slotIn = (flags: number): number => flags & 0x3fff;
+export const kindIn = (flags: number): number => (flags >>> 14) & 0xff;
+
+export const keyBytesAt = (words: Int32Array, at: number): number => (words[at + At.keyLength] as number) & 0x7ff;
+
+export const payloadAt = (words: Int32Array, at: number): number =>
+  at + HEAD_WORDS + ((keyBytesAt(words, at) + 3) >> 2);
+
+/** Returns the row's key as a latin1 string. */
+export function keyAt({ words, bytes }: BlockMemory, at: number): string {
+  const from = (at + HEAD_WORDS) * 4;
+  return latin1(bytes.subarray(from, from + keyBytesAt(words, at)));
+}
+
+/**
+ * Returns a view of the payload. Unless the row is `shared`, the view is valid only until the row changes or the
+ * current event ends.
+ */
+export function payloadOf({ words, buffer, external }: BlockMemory, at: number): Uint8Array {
+  const from = payloadAt(words, at);
+  if (((words[at + At.flags] as number) & Flag.external) !== 0) return external[words[from] as number] as Uint8Array;
+  return new Uint8Array(buffer, from * 4, words[at + At.length] as number);
+}
+
+/** Encodes a capacity for the word that it shares with the upper bits of the version. */
+export const capacityBits = (words: number): number => words << VERSION_BITS;
+
+/** Sets the payload's length, which must fit its capacity. */
+export function setLength(words: Int32Array, at: number, length: number): void {
+  const high = words[at + At.versionHigh] as number;
+  if (high >>> VERSION_BITS === 0) words[at + At.versionHigh] = high | capacityBits(capacityAt(words, at));
+  words[at + At.length] = length;
+}
+
+export function setVersion(words: Int32Array, at: number, version: number): void {
+  const high = Math.floor(version / 2 ** 32);
+  words[at + At.version] = version - high * 2 ** 32;
+  words[at + At.versionHigh] = ((words[at + At.versionHigh] as number) & ~(2 ** VERSION_BITS - 1)) | high;
+}
+
+/** Returns the payload's capacity in words. */
+export const capacityAt = (words: Int32Array, at: number): number =>
+  (words[at + At.versionHigh] as number) >>> VERSION_BITS || ((words[at + At.length] as number) + 3) >> 2;
+
+/** Returns the row's size in words, which is always even. */
+export function sizeAt(words: Int32Array, at: number): number {
+  const flags = words[at + At.flags] as number;
+  let payload = capacityAt(words, at);
+  if ((flags & Flag.external) !== 0) payload = 1;
+  else if ((flags & Flag.headOnly) !== 0) payload = 0;
+  return (payloadAt(words, at) - at + payload + 1) & ~1;
+}
+
+/** Returns the expiry in milliseconds, or 0 if the key has no TTL. */
+export const expiryAt = (words: Int32Array, at: number): number =>
+  ((words[at + At.expiry] as number) >>> 0) + ((words[at + At.keyLength] as number) >>> 11) * 2 ** 32;
+
+export const versionAt = (words: Int32Array, at: number): number =>
+  ((words[at + At.version] as number) >>> 0) +
+  ((words[at + At.versionHigh] as number) & (2 ** VERSION_BITS - 1)) * 2 ** 32;

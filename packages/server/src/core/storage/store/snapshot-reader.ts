@@ -1,0 +1,183 @@
+import { assert, ByteWriter, type Index, type KeyspaceId } from "../../base/index.ts";
+import type { EngineSnapshot, Env, RangeResult } from "../../env/index.ts";
+import { corruptionError } from "./corruption.ts";
+import { KEYSPACE_PREFIX_BYTES, keyspaceStart, type RowCodec } from "./layout.ts";
+import { SNAPSHOT_ROWS_PER_READ } from "./limits.ts";
+import type { MemoryKeyspace } from "./memory-keyspace.ts";
+import { successor } from "./range-reader.ts";
+import { addToDigest, encodeChunk, encodeTotals } from "./snapshot-format.ts";
+import type { SnapshotReader } from "./types.ts";
+
+const FINAL = { final: true, database: 0, rows: 0, plainBytes: 0 } as const;
+
+/** The state at the start of a chunk. It is enough to reproduce that chunk and all later ones byte for byte. */
+interface ChunkStart {
+  readonly from: Uint8Array;
+  /** An index into `#sections`. */
+  readonly section: number;
+  readonly rows: number;
+  readonly digest: number;
+}
+
+/** The rows of one database in the engine. A chunk never spans two sections. */
+interface Section {
+  readonly database: number;
+  readonly id: KeyspaceId;
+}
+
+/** Reads a keyspace from an engine snapshot, so that writes can continue during the transfer. */
+export class KeyspaceSnapshotReader implements SnapshotReader {
+  readonly applied: Index;
+  readonly #env: Env;
+  readonly #codec: RowCodec;
+  readonly #keyspace: MemoryKeyspace;
+  readonly #snapshot: EngineSnapshot;
+  readonly #chunkBytes: number;
+  readonly #sections: readonly Section[];
+  readonly #corruptionCount: number;
+  /** Defers a callback to a later event, because a completion is never delivered inside the call. */
+  readonly #later: (run: () => void) => void;
+  /** The start of every chunk produced so far, and of the next one. */
+  readonly #starts: ChunkStart[];
+  /** The number of the final chunk, once it is known. */
+  #final: number | undefined;
+  #next = 0;
+  #busy = false;
+  #closed = false;
+
+  constructor(
+    env: Env,
+    codec: RowCodec,
+    keyspace: MemoryKeyspace,
+    snapshot: EngineSnapshot,
+    chunkBytes: number,
+    later: (run: () => void) => void,
+  ) {
+    this.#env = env;
+    this.#later = later;
+    this.#codec = codec;
+    this.#keyspace = keyspace;
+    this.#snapshot = snapshot;
+    this.#chunkBytes = chunkBytes;
+    this.applied = keyspace.flushState.durableApplied;
+    this.#corruptionCount = keyspace.lifecycle.corruptionCount;
+    this.#sections = keyspace.databases.all
+      .filter(({ isRecorded }) => isRecorded)
+      .map(({ number, durableId }) => ({ database: number, id: durableId }))
+      // Sort by number, because the order of creation does not survive a restart.
+      .sort((left, right) => left.database - right.database);
+    this.#starts = [{ from: keyspaceStart(keyspace.databases.zero.durableId), section: 0, rows: 0, digest: 0 }];
+  }
+
+  get isLost(): boolean {
+    return this.#keyspace.lifecycle.corruptionCount !== this.#corruptionCount;
+  }
+
+  seek(chunk: number): void {
+    assert(!this.#busy, "one chunk is made at a time");
+    const made = this.#final === undefined ? this.#starts.length - 1 : this.#final + 1;
+    assert(chunk >= 0 && chunk <= made, "a reader seeks to an earlier chunk or to the next one");
+    this.#next = chunk;
+  }
+
+  next(done: (chunk: Uint8Array | undefined) => void): void {
+    assert(!this.#busy && !this.#closed, "one chunk is made at a time, and none after the end");
+    this.#busy = true;
+    const start = this.#starts[this.#next] as ChunkStart;
+    if (this.#final === undefined || this.#next < this.#final) {
+      this.#gather(start, start.from, new ByteWriter(this.#chunkBytes), 0, done);
+    } else if (this.#next === this.#final) {
+      const { rows, digest } = start;
+      const body = encodeTotals({ rows, digest, applied: this.applied });
+      const chunk = encodeChunk(this.#env, { ...FINAL, sequence: this.#next, body });
+      this.#later(() => this.#give(chunk, done));
+    } else {
+      this.#later(() => this.#give(undefined, done));
+    }
+  }
+
+  close(): void {
+    if (this.#closed) return;
+    this.#closed = true;
+    this.#snapshot.close();
+  }
+
+  /** Fills a chunk with several bounded reads, because the main thread converts the rows. */
+  #gather(
+    start: ChunkStart,
+    from: Uint8Array,
+    body: ByteWriter,
+    rows: number,
+    done: (chunk: Uint8Array | undefined) => void,
+  ): void {
+    const to = keyspaceStart((this.#sections[start.section] as Section).id + 1);
+    const limits = { rowsMax: SNAPSHOT_ROWS_PER_READ, bytesMax: this.#chunkBytes - body.length, values: true };
+    this.#snapshot.range({ from, to, ...limits }, (result) => {
+      // Data from a corrupt keyspace must not reach another replica. The silent transfer times out.
+      if (this.#closed || this.isLost) return;
+      if (!this.#take(result, body)) return;
+      const last = result.rows.at(-1);
+      const next = last === undefined ? from : successor(last[0]);
+      const count = rows + result.rows.length;
+      if (!result.complete && body.length < this.#chunkBytes) return this.#gather(start, next, body, count, done);
+      this.#finish(start, next, body.view(), count, result.complete, done);
+    });
+  }
+
+  /** Appends the rows to the chunk. Returns false after reporting corruption. */
+  #take(result: RangeResult, body: ByteWriter): boolean {
+    for (const [key, value] of result.rows) {
+      if (!this.#codec.isValid(key, value)) return this.#reportCorruption(`The row ${JSON.stringify([...key])}`);
+      body.u16(key.length - KEYSPACE_PREFIX_BYTES);
+      body.u32(value.length);
+      body.bytes(key.subarray(KEYSPACE_PREFIX_BYTES));
+      body.bytes(value);
+    }
+    return result.damage === undefined || this.#reportCorruption("A key range", result.damage);
+  }
+
+  #reportCorruption(what: string, where?: string): false {
+    const { group, id } = this.#keyspace;
+    const error = corruptionError(`${what} cannot be read for a snapshot of group ${group} (keyspace ${id})`, where);
+    this.#keyspace.lifecycle.reportCorruption(this.#env, error);
+    return false;
+  }
+
+  #finish(
+    start: ChunkStart,
+    next: Uint8Array,
+    plain: Uint8Array,
+    rows: number,
+    complete: boolean,
+    done: (chunk: Uint8Array | undefined) => void,
+  ): void {
+    const sequence = this.#next;
+    const { database } = this.#sections[start.section] as Section;
+    const following = complete ? this.#sections[start.section + 1] : undefined;
+    const section = following === undefined ? start.section : start.section + 1;
+    const from = following === undefined ? next : keyspaceStart(following.id);
+    this.#env.deflate(plain, (body) => {
+      const chunk = encodeChunk(this.#env, {
+        sequence,
+        final: false,
+        database,
+        rows,
+        plainBytes: plain.length,
+        body,
+      });
+      if (sequence + 1 === this.#starts.length) {
+        const digest = addToDigest(this.#env, start.digest, chunk);
+        this.#starts.push({ from, section, rows: start.rows + rows, digest });
+      }
+      if (complete && following === undefined) this.#final = sequence + 1;
+      this.#give(chunk, done);
+    });
+  }
+
+  #give(chunk: Uint8Array | undefined, done: (chunk: Uint8Array | undefined) => void): void {
+    if (this.#closed) return;
+    if (chunk !== undefined) this.#next += 1;
+    this.#busy = false;
+    done(chunk);
+  }
+}

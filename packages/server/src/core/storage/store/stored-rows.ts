@@ -1,0 +1,114 @@
+import { type GroupId, type KeyspaceId, SLOT_COUNT, type Slot } from "../../base/index.ts";
+import type { Engine, Env } from "../../env/index.ts";
+import { KeyspaceStatus } from "./keyspace-records.ts";
+import { fillStoredKey, KEY_PREFIX_BYTES, RowClass, RowCodec, rowKey, SYSTEM_SLOT } from "./layout.ts";
+import { ENGINE_READ_BYTES } from "./limits.ts";
+import { readStoreRows } from "./opening.ts";
+import { successor } from "./range-reader.ts";
+import type { Row } from "./types.ts";
+
+/** One database of a replica. */
+export interface StoredKeyspace {
+  readonly keyspace: KeyspaceId;
+  readonly group: GroupId;
+  readonly database: number;
+}
+
+/** A key with its row, or the name of a page. */
+export interface StoredRow {
+  readonly slot: Slot;
+  readonly name: Uint8Array;
+  /** Undefined if the row's checksum is wrong. It is also undefined for a page, which `StoredRows.pages` reads. */
+  readonly row: Row | undefined;
+}
+
+export interface StoredPart {
+  readonly rows: readonly StoredRow[];
+  /** The key at which to continue, or undefined at the end. */
+  readonly next: Uint8Array | undefined;
+  /** The file and offset, if the engine could not read some rows. */
+  readonly corruption: string | undefined;
+}
+
+const PART = { rowsMax: 1_000, bytesMax: 1 << 20 };
+const FIRST_PAGE_SLOT = SLOT_COUNT as Slot;
+
+/** Reads an engine's rows for offline checks, while no node uses the engine. */
+export class StoredRows {
+  readonly #env: Env;
+  readonly #engine: Engine;
+  readonly #codec: RowCodec;
+
+  constructor(env: Env, engine: Engine) {
+    this.#env = env;
+    this.#engine = engine;
+    this.#codec = new RowCodec(env);
+  }
+
+  /** Lists the databases of all live keyspaces. */
+  keyspaces(done: (keyspaces: readonly StoredKeyspace[]) => void): void {
+    readStoreRows(this.#env, this.#engine, this.#codec, ({ records }) =>
+      done(
+        records
+          .filter(({ status }) => status === KeyspaceStatus.live)
+          .map(({ keyspace, group, database }) => ({ keyspace, group, database })),
+      ),
+    );
+  }
+
+  /** Reads a system row, given the id of database 0. The result is undefined if the row is missing or corrupt. */
+  system(keyspace: KeyspaceId, name: string, done: (row: Uint8Array | undefined) => void): void {
+    const key = rowKey(keyspace, SYSTEM_SLOT, RowClass.system, name);
+    this.#engine.getMany(
+      [key],
+      ([value]) => done(value ? this.#codec.readPlain(key, value) : undefined),
+      ENGINE_READ_BYTES,
+    );
+  }
+
+  /** Reads a bounded number of keys or page names, ordered by slot and name. */
+  part(
+    keyspace: KeyspaceId,
+    what: "keys" | "pages",
+    from: Uint8Array | undefined,
+    done: (part: StoredPart) => void,
+  ): void {
+    const isKeys = what === "keys";
+    const start = rowKey(keyspace, isKeys ? (0 as Slot) : FIRST_PAGE_SLOT, RowClass.primary, "");
+    const to = rowKey(keyspace, isKeys ? FIRST_PAGE_SLOT : SYSTEM_SLOT, 0 as RowClass, "");
+    this.#engine.range({ from: from ?? start, to, ...PART, values: isKeys }, ({ rows, complete, damage }) => {
+      const last = rows.at(-1);
+      done({
+        rows: rows.map(([key, value]) => ({
+          slot: ((((key[4] as number) << 8) | (key[5] as number)) % SLOT_COUNT) as Slot,
+          name: key.subarray(KEY_PREFIX_BYTES),
+          row: isKeys ? this.#codec.readRow(key, value) : undefined,
+        })),
+        next: complete || last === undefined ? undefined : successor(last[0]),
+        corruption: damage,
+      });
+    });
+  }
+
+  /** Reads B+tree pages. A missing or corrupt page is undefined. */
+  pages(
+    keyspaceId: KeyspaceId,
+    slot: Slot,
+    names: readonly string[],
+    done: (pages: readonly (Uint8Array | undefined)[]) => void,
+  ): void {
+    const keys = names.map((name) => {
+      const key = new Uint8Array(KEY_PREFIX_BYTES + name.length);
+      fillStoredKey(key, 0, { keyspaceId, hasPages: true }, slot, name);
+      return key;
+    });
+    const pages: (Uint8Array | undefined)[] = [];
+    const take = (values: readonly (Uint8Array | null | undefined)[]): void => {
+      for (const value of values)
+        pages.push(value ? this.#codec.readRow(keys[pages.length] as Uint8Array, value)?.payload : undefined);
+      if (pages.length === keys.length) done(pages);
+      else this.#engine.getMany(keys.slice(pages.length), take, ENGINE_READ_BYTES);
+    };
+    this.#engine.getMany(keys, take, ENGINE_READ_BYTES);
+  }
+}

@@ -1,0 +1,165 @@
+import { assert, ByteWriter, DurationHistogram } from "../../base/index.ts";
+import type { Engine, EngineBatch, Env } from "../../env/index.ts";
+import { RowClass, type RowCodec, STORE_KEYSPACE } from "./layout.ts";
+import { FLUSH_MARKERS_KEPT } from "./limits.ts";
+
+const MIB = 1024 * 1024;
+/** The number of rows that one event-loop iteration adds to a batch. The main thread encodes them. */
+export const FLUSH_ROWS_PER_ITERATION = 500;
+/** The same limit in bytes, because the main thread also copies large values. */
+const FLUSH_BYTES_PER_ITERATION: number = 1 * MIB;
+
+/** Produces one durable write batch, possibly over several event-loop iterations. */
+export interface WriteJob {
+  /** Called when no other job is in flight. Returns false if there is nothing to write, which finishes the job. */
+  begin(): boolean;
+  /** Adds rows until `batch.full` is true. Returns true once all rows have been added. */
+  fill(writer: BatchWriter): boolean;
+  /** Called when the batch is durable in the engine's WAL file number `log` (see `EngineWatcher`). */
+  written(log: number): void;
+  /**
+   * Set this if the node's WAL could not replay the batch. The batch is then flushed to an SSTable before `written` is
+   * called and before the next batch starts.
+   */
+  readonly needsTable?: boolean;
+}
+
+/** Adds rows to a write batch, and tracks the budget of one event-loop iteration. */
+export class BatchWriter {
+  readonly #batch: EngineBatch;
+  #rows: number = FLUSH_ROWS_PER_ITERATION;
+  #bytes: number = FLUSH_BYTES_PER_ITERATION;
+
+  constructor(batch: EngineBatch) {
+    this.#batch = batch;
+  }
+
+  /** The number of bytes added through this writer. */
+  get putBytes(): number {
+    return FLUSH_BYTES_PER_ITERATION - this.#bytes;
+  }
+
+  get full(): boolean {
+    return this.#rows <= 0 || this.#bytes <= 0;
+  }
+
+  put(key: Uint8Array, value: Uint8Array): void {
+    this.#rows -= 1;
+    this.#bytes -= key.length + value.length;
+    this.#batch.put(key, value);
+  }
+
+  delete(key: Uint8Array): void {
+    this.#rows -= 1;
+    this.#bytes -= key.length;
+    this.#batch.delete(key);
+  }
+}
+
+interface ActiveWrite {
+  readonly job: WriteJob;
+  readonly batch: EngineBatch;
+  readonly sinceMs: number;
+  filled: boolean;
+}
+
+/**
+ * Serializes all write batches of the store: flushes, keyspace records, snapshot chunks and garbage collection. The
+ * order is what isolates them. A switch to a snapshot never meets half a flush, and no row of a dropped keyspace is
+ * written after its garbage collection has started.
+ *
+ * Each batch includes a marker with its sequence number, which overwrites the marker of FLUSH_MARKERS_KEPT batches ago.
+ */
+export class WriteQueue {
+  readonly #env: Env;
+  readonly #engine: Engine;
+  readonly #codec: RowCodec;
+  readonly #queue: WriteJob[] = [];
+  #running: ActiveWrite | undefined;
+  readonly durations: DurationHistogram = new DurationHistogram();
+  /** The size of the keys and values in all batches. */
+  writtenBytes = 0;
+  #lastMarker: number;
+
+  constructor(env: Env, engine: Engine, codec: RowCodec, lastMarker: number) {
+    this.#env = env;
+    this.#engine = engine;
+    this.#codec = codec;
+    this.#lastMarker = lastMarker;
+  }
+
+  add(job: WriteJob): void {
+    this.#queue.push(job);
+    this.#env.requestIteration();
+  }
+
+  /** Queues a batch that is small enough to fill in one step. */
+  addSmall(fill: (writer: BatchWriter) => void, written: () => void, needsTable = false): void {
+    this.add({
+      needsTable,
+      begin: () => true,
+      fill: (writer) => {
+        fill(writer);
+        return true;
+      },
+      written,
+    });
+  }
+
+  /** Runs a callback in a later event, after all batches that are already queued. */
+  addEvent(run: () => void): void {
+    this.add({
+      begin: () => {
+        run();
+        return false;
+      },
+      fill: () => true,
+      written: () => undefined,
+    });
+  }
+
+  /** Fills the current batch as far as one iteration's budget allows, and writes it once it is complete. */
+  runIteration(): void {
+    while (this.#running === undefined) {
+      const job = this.#queue.shift();
+      if (job === undefined) return;
+      if (!job.begin()) continue;
+      this.#running = { job, batch: this.#engine.batch(), sinceMs: this.#env.monotonicMs(), filled: false };
+    }
+    const running = this.#running;
+    if (running.filled) return;
+    const writer = new BatchWriter(running.batch);
+    const complete = running.job.fill(writer);
+    this.writtenBytes += writer.putBytes;
+    if (!complete) return this.#env.requestIteration();
+    running.filled = true;
+    this.#putMarker(running.batch);
+    running.batch.write((log) => {
+      if (running.job.needsTable === true) this.#engine.flushMemtable(() => this.#finish(running, log));
+      else this.#finish(running, log);
+    });
+  }
+
+  #finish(running: ActiveWrite, log: number): void {
+    assert(this.#running === running, "batches are written one at a time");
+    this.#running = undefined;
+    this.durations.recordMs(this.#env.monotonicMs() - running.sinceMs);
+    running.job.written(log);
+    // The next job can start, and a flush may have filled the cache beyond its limit.
+    this.#env.requestIteration();
+  }
+
+  #putMarker(batch: EngineBatch): void {
+    this.#lastMarker += 1;
+    const number = new ByteWriter(8);
+    number.u64(this.#lastMarker);
+    this.#codec.buildPlain(STORE_KEYSPACE, RowClass.marker, markerName(this.#lastMarker), number.view());
+    batch.put(this.#codec.key, this.#codec.value);
+  }
+}
+
+/** Returns the marker's position in the ring as two bytes. */
+export function markerName(number: number): string {
+  const position = number % FLUSH_MARKERS_KEPT;
+  return String.fromCharCode(position >>> 8, position & 0xff);
+}

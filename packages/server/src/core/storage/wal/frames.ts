@@ -1,0 +1,200 @@
+import { assert, SherdError, ZeroCopyWriter } from "../../base/index.ts";
+import { alignFrame, FRAME_ALIGN, FRAME_HEADER_BYTES, FrameKind, SEGMENT_HEADER_BYTES } from "./format.ts";
+
+const MIB = 1024 * 1024;
+
+/** A frame buffer that has grown beyond this size is not reused. */
+const LOG_FRAME_BUFFER_BYTES_KEPT = 4 * MIB;
+
+/** The location of a frame in the WAL. */
+export interface FrameLocation {
+  readonly sequence: number;
+  readonly position: number;
+  /** Frames are numbered from 1, across all segments. */
+  readonly number: number;
+}
+
+/** The records of one write. A frame's location is fixed before its first record is added. */
+export class Frame {
+  readonly writer: ZeroCopyWriter;
+  readonly done: (() => void)[] = [];
+  sequence = 0;
+  position = 0;
+  number = 0;
+  kind: FrameKind = FrameKind.records;
+  /** Once the frame is durable, the segments before this one are no longer needed. */
+  firstLive = 0;
+
+  constructor(lentBytesMin: number | undefined) {
+    this.writer = new ZeroCopyWriter(64 * 1024, lentBytesMin);
+  }
+
+  begin(location: FrameLocation): void {
+    this.writer.reset();
+    this.writer.skip(FRAME_HEADER_BYTES);
+    this.done.length = 0;
+    this.sequence = location.sequence;
+    this.position = location.position;
+    this.number = location.number;
+    this.kind = FrameKind.records;
+    this.firstLive = 0;
+  }
+
+  get isEmpty(): boolean {
+    return this.writer.length === FRAME_HEADER_BYTES;
+  }
+
+  /** The offset in the segment of the next byte to be added. */
+  get offset(): number {
+    return this.position + this.writer.length;
+  }
+
+  get end(): number {
+    return this.position + alignFrame(this.writer.length);
+  }
+}
+
+/** The page size of the operating system's page cache. */
+const PAGE_BYTES = 4_096;
+export const PAGE_OF_ZEROS: Uint8Array = new Uint8Array(PAGE_BYTES);
+
+/**
+ * Returns the number of zeros that pad a write to the end of a page that the frame is the first to touch. For a partial
+ * write to an uncached page, as in a recycled file, the kernel would first read the page from the disk.
+ */
+export function zerosAfter({ position, end }: Pick<Frame, "position" | "end">, segmentBytes: number): number {
+  const pageEnd = Math.ceil(end / PAGE_BYTES) * PAGE_BYTES;
+  return pageEnd - PAGE_BYTES < position ? 0 : Math.min(pageEnd, segmentBytes) - end;
+}
+
+/**
+ * Packs records into frames and frames into segments, and hands out the frames in order.
+ *
+ * A frame's location is known when its first record is added, so the entry index never needs a correction. In exchange,
+ * a frame cannot span segments. Each segment reserves space for an `end` frame.
+ */
+export class FrameQueue {
+  /** Returns a segment's size. A recovered segment may have another size than new ones. */
+  readonly #bytesOf: (sequence: number) => number;
+  readonly #segmentBytes: number;
+  readonly #frameBytesMax: number;
+  readonly #lentBytesMin: number | undefined;
+  readonly #closed: Frame[] = [];
+  readonly #spare: Frame[] = [];
+  #open: Frame;
+  /**
+   * The first segment that is still needed. A frame takes this value when it is closed, because by then that frame or
+   * an earlier one holds every record that made the older segments unnecessary.
+   */
+  firstLive: number;
+
+  constructor(options: {
+    readonly location: FrameLocation;
+    readonly firstLive: number;
+    readonly segmentBytes: number;
+    readonly frameBytesMax: number;
+    readonly lentBytesMin: number | undefined;
+    readonly bytesOf: (sequence: number) => number;
+  }) {
+    assert(options.segmentBytes >= 2 * SEGMENT_HEADER_BYTES, "a segment has room for frames");
+    assert(options.segmentBytes % FRAME_ALIGN === 0, "a segment ends where a frame may end");
+    assert(options.frameBytesMax % FRAME_ALIGN === 0, "the maximum frame size is aligned");
+    this.#segmentBytes = options.segmentBytes;
+    this.#frameBytesMax = options.frameBytesMax;
+    this.#lentBytesMin = options.lentBytesMin;
+    this.#bytesOf = options.bytesOf;
+    this.firstLive = options.firstLive;
+    this.#open = new Frame(options.lentBytesMin);
+    this.#open.begin(options.location);
+  }
+
+  /** The segment that is being filled. Its file may not be prepared yet. */
+  get sequence(): number {
+    return this.#open.sequence;
+  }
+
+  /** The number of bytes used in the segment that is being filled. */
+  get position(): number {
+    return this.#open.isEmpty ? this.#open.position : this.#open.end;
+  }
+
+  get isEmpty(): boolean {
+    return this.#closed.length === 0 && this.#open.isEmpty;
+  }
+
+  /** The size of the largest record that fits in an empty frame. */
+  get recordBytesMax(): number {
+    return (
+      Math.min(this.#frameBytesMax, this.#segmentBytes - SEGMENT_HEADER_BYTES - FRAME_HEADER_BYTES) - FRAME_HEADER_BYTES
+    );
+  }
+
+  /** Returns an open frame that has space for `bytes` more. */
+  reserve(bytes: number): Frame {
+    if (bytes > this.recordBytesMax) {
+      throw new SherdError(
+        "SHERD_LOG_ENTRY_TOO_LARGE",
+        `A record has ${bytes} bytes, but the limit is ${this.recordBytesMax}.`,
+      );
+    }
+    while (this.left < bytes) {
+      if (this.#open.isEmpty) this.#nextSegment();
+      else this.#close();
+    }
+    return this.#open;
+  }
+
+  /** The number of bytes that still fit in the open frame. */
+  get left(): number {
+    const frame = this.#open;
+    const untilEnd = this.#bytesOf(frame.sequence) - FRAME_HEADER_BYTES - frame.position;
+    return Math.min(this.#frameBytesMax, untilEnd) - frame.writer.length;
+  }
+
+  /** Calls `done` when everything that was added so far is durable. */
+  whenDurable(done: () => void): void {
+    this.#open.done.push(done);
+  }
+
+  /** Queues a seal frame after all records so far. `done` is called when the seal is durable. */
+  seal(done?: () => void): void {
+    if (!this.#open.isEmpty) this.#close();
+    if (this.left < 0) this.#nextSegment();
+    if (done !== undefined) this.#open.done.push(done);
+    this.#open.kind = FrameKind.seal;
+    this.#close();
+  }
+
+  /** Returns the next frame to write. It closes the open frame if no closed frame is waiting. */
+  take(): Frame | undefined {
+    if (this.#closed.length === 0 && !this.#open.isEmpty) this.#close();
+    return this.#closed.shift();
+  }
+
+  /** Keeps a written frame's buffer for reuse, unless a burst has made it large. */
+  recycle(frame: Frame): void {
+    frame.writer.reset();
+    if (this.#spare.length < 2 && frame.writer.raw.length <= LOG_FRAME_BUFFER_BYTES_KEPT) this.#spare.push(frame);
+  }
+
+  #close(): void {
+    const frame = this.#open;
+    frame.firstLive = this.firstLive;
+    this.#closed.push(frame);
+    this.#begin({ sequence: frame.sequence, position: frame.end, number: frame.number + 1 });
+  }
+
+  #nextSegment(): void {
+    const frame = this.#open;
+    assert(frame.isEmpty && frame.done.length === 0, "only an empty frame becomes the end of a segment");
+    frame.kind = FrameKind.end;
+    frame.firstLive = this.firstLive;
+    this.#closed.push(frame);
+    this.#begin({ sequence: frame.sequence + 1, position: SEGMENT_HEADER_BYTES, number: frame.number + 1 });
+  }
+
+  #begin(location: FrameLocation): void {
+    this.#open = this.#spare.pop() ?? new Frame(this.#lentBytesMin);
+    this.#open.begin(location);
+  }
+}

@@ -1,0 +1,464 @@
+import {
+  assert,
+  COMMAND_BYTES_MAX,
+  DurationHistogram,
+  GROUP_UNCOMMITTED_BYTES_MAX,
+  type GroupId,
+  type Index,
+  index,
+  LOG_WRITE_HANG_MS,
+  LOG_WRITE_SLOW_MS,
+  mark,
+  SherdError,
+  type Term,
+  TICK_MS,
+} from "../../base/index.ts";
+import type { Disk, Env } from "../../env/index.ts";
+import type { Entry, HardState } from "../../raft/index.ts";
+import {
+  ENTRY_HEADER_BYTES,
+  entryBytes,
+  FrameKind,
+  finishFrame,
+  RECORD_HEADER_BYTES,
+  REMOVE_RECORD_BYTES,
+  RecordKind,
+  writeEntry,
+  writeRecordHeader,
+  writeRemove,
+} from "./format.ts";
+import { type Frame, FrameQueue, PAGE_OF_ZEROS, zerosAfter } from "./frames.ts";
+import { GroupState } from "./group.ts";
+import { EntryReader } from "./reader.ts";
+import { recover } from "./recovery.ts";
+import { Retention } from "./retention.ts";
+import { Segments } from "./segments.ts";
+import type { Log, LogHandler, LogOptions, LogStats, RecoveredGroup } from "./types.ts";
+
+const KIB = 1024;
+/** The largest entry holds one command with the largest value. */
+const ENTRY_BYTES_MAX: number = COMMAND_BYTES_MAX + 4 * KIB;
+
+const MIB = 1024 * 1024;
+
+export const LOG_SEGMENT_BYTES: number = 64 * MIB;
+/** The maximum size of a frame, and so of one write. */
+const LOG_FRAME_BYTES_MAX = 32 * MIB;
+/** Entries are kept for slow followers until the WAL, for all groups together, reaches this size. */
+export const LOG_RETAINED_BYTES_MAX: number = 256 * MIB;
+/**
+ * The additional size allowed for followers that are receiving a snapshot, which is useless without the entries after
+ * it. A transfer that needs more than this starts over.
+ */
+const LOG_PINNED_BYTES_MAX = 1024 * MIB;
+/**
+ * The additional size allowed for a replica whose rows are corrupt, because only the WAL has the entries that such a
+ * replica acknowledges. Beyond this the replica stops, so that the node's other replicas keep their disk space.
+ */
+const LOG_KEPT_BYTES_MAX = 1024 * MIB;
+/** After this long without a write, a seal frame marks the end of the WAL. */
+const LOG_SEAL_IDLE_MS = 1_000;
+/** The WAL is quiet, and frees unneeded disk space, if it takes longer than this to fill LOG_QUIET_SEGMENT_SHARE. */
+const LOG_QUIET_MS = 30_000;
+/**
+ * The share of a segment that a quiet WAL may write. A busier WAL would soon have to create the deleted files again.
+ */
+const LOG_QUIET_SEGMENT_SHARE = 1 / 64;
+/**
+ * The most entry bytes that one rewrite of a group may copy. This covers all entries that can be uncommitted, because a
+ * flush cannot release those. A group with more is flushed first. The limit is smaller than a frame.
+ */
+const LOG_REWRITE_BYTES_MAX = GROUP_UNCOMMITTED_BYTES_MAX + ENTRY_BYTES_MAX;
+
+/**
+ * Recovers and opens the WAL. `ready` is called after a first write has succeeded.
+ *
+ * @throws SherdError SHERD_LOG_DAMAGED, SHERD_DATA_FORMAT or SHERD_DISK_READ_FAILED. No needed data has been changed.
+ */
+export function openLog(
+  env: Env,
+  disk: Disk,
+  options: LogOptions,
+  handler: LogHandler,
+  ready: (log: Log) => void,
+): void {
+  const log: WriteAheadLog = new WriteAheadLog(env, disk, options, handler, () => ready(log));
+}
+
+/** The most time that one tick counts, so that a pause of the whole process is not blamed on the disk. */
+const TICK_MS_COUNTED_MAX = 2 * TICK_MS;
+
+class WriteAheadLog implements Log {
+  readonly created: boolean;
+  readonly recovered: ReadonlyMap<GroupId, RecoveredGroup>;
+  readonly #env: Env;
+  readonly #handler: LogHandler;
+  readonly #groups: Map<GroupId, GroupState>;
+  readonly #segments: Segments;
+  readonly #frames: FrameQueue;
+  readonly #reader: EntryReader;
+  readonly #retention: Retention;
+  /** The frame that is being written, or that waits for its segment to be prepared. */
+  #writing: Frame | undefined;
+  #writeStarted = false;
+  #sealed = false;
+  #lastTickMs: number;
+  #writingSinceMs = 0;
+  #writingMs = 0;
+  #slowReported = false;
+  #idleMs = 0;
+  readonly #quietMs: number;
+  readonly #quietBytes: number;
+  /** The WAL is quiet from this time on, unless `writtenBytes` exceeds `#quietUpToBytes` first. */
+  #quietAtMs: number;
+  #quietUpToBytes: number;
+  #onClosed: (() => void) | undefined;
+  #closed = false;
+  #stats = { writes: 0, writtenBytes: 0, entries: 0, segments: 0 };
+  readonly #syncs: DurationHistogram = new DurationHistogram();
+  /** The time at which the write in flight was submitted to the disk. */
+  #syncingSinceMs = 0;
+
+  constructor(env: Env, disk: Disk, options: LogOptions, handler: LogHandler, ready: () => void) {
+    const directory = options.directory ?? "log";
+    const segmentBytes = options.segmentBytes ?? LOG_SEGMENT_BYTES;
+    const recovery = recover(env, disk, directory, segmentBytes);
+    this.#env = env;
+    this.#handler = handler;
+    this.created = recovery.created;
+    this.#groups = recovery.groups;
+    this.recovered = new Map([...recovery.groups].map(([group, state]) => [group, state.recovered()]));
+    this.#segments = new Segments({
+      env,
+      disk,
+      directory,
+      bytes: segmentBytes,
+      live: recovery.live,
+      free: recovery.free,
+      nextFile: recovery.nextFile,
+      firstLive: recovery.firstLive,
+      onPrepared: () => this.#onPrepared(),
+    });
+    this.#frames = new FrameQueue({
+      location: recovery.location,
+      firstLive: recovery.firstLive,
+      segmentBytes,
+      frameBytesMax: options.frameBytesMax ?? LOG_FRAME_BYTES_MAX,
+      lentBytesMin: options.lentBytesMin,
+      bytesOf: (sequence) => this.#segments.bytesOf(sequence),
+    });
+    this.#reader = new EntryReader(env, disk, this.#segments, (state) => this.#groups.get(state.id) === state);
+    this.#reader.advance(recovery.location.sequence, recovery.location.position);
+    this.#retention = new Retention({
+      groups: this.#groups,
+      frames: this.#frames,
+      segments: this.#segments,
+      reader: this.#reader,
+      handler,
+      writeImage: (state, keepAfter, entries) => this.#writeImage(state, keepAfter, entries),
+      retainedBytesMax: options.retainedBytesMax ?? LOG_RETAINED_BYTES_MAX,
+      pinnedBytesMax: options.pinnedBytesMax ?? LOG_PINNED_BYTES_MAX,
+      keptBytesMax: options.keptBytesMax ?? LOG_KEPT_BYTES_MAX,
+      rewriteBytesMax: options.rewriteBytesMax ?? LOG_REWRITE_BYTES_MAX,
+    });
+    this.#lastTickMs = env.monotonicMs();
+    this.#quietMs = options.quietMs ?? LOG_QUIET_MS;
+    this.#quietBytes = segmentBytes * LOG_QUIET_SEGMENT_SHARE;
+    this.#quietAtMs = this.#lastTickMs + this.#quietMs;
+    this.#quietUpToBytes = this.#quietBytes;
+    // Write a seal first. This detects an unwritable disk before the node contacts its peers, and protects the last
+    // recovered frame from being mistaken for a torn write later.
+    this.#frames.seal(ready);
+    this.#sealed = true;
+    this.#segments.prepare(this.#frames.sequence + 1);
+    this.#startWrite();
+  }
+
+  // --- reading
+
+  first(group: GroupId): Index {
+    return index((this.#groups.get(group)?.truncatedIndex ?? 0) + 1);
+  }
+
+  last(group: GroupId): Index {
+    return index(this.#groups.get(group)?.last ?? 0);
+  }
+
+  term(group: GroupId, at: Index): Term | undefined {
+    return this.#groups.get(group)?.termAt(at);
+  }
+
+  readNow(group: GroupId, from: Index, to: Index): Entry[] {
+    const state = this.#groups.get(group);
+    if (from >= to) return [];
+    assert(
+      state !== undefined && from > state.truncatedIndex && to <= state.last + 1,
+      "the log has the requested entries",
+    );
+    return this.#reader.readNow(state, from, to);
+  }
+
+  read(group: GroupId, from: Index, to: Index, bytesMax: number, done: (entries: Entry[]) => void): void {
+    this.#reader.read(this.#groups.get(group), from, to, bytesMax, done);
+  }
+
+  get busy(): boolean {
+    return this.#writing !== undefined || !this.#frames.isEmpty;
+  }
+
+  get writingMs(): number {
+    return this.#writing === undefined ? 0 : this.#env.monotonicMs() - this.#writingSinceMs;
+  }
+
+  get retainedBytes(): number {
+    return this.#retention.retainedBytes;
+  }
+
+  get stats(): LogStats {
+    return { ...this.#stats, carries: this.#retention.rewrites, syncs: this.#syncs };
+  }
+
+  // --- appending
+
+  append(group: GroupId, hardState: HardState | undefined, entries: readonly Entry[], done: () => void): void {
+    const state = this.#group(group);
+    if (hardState !== undefined) state.hardState = hardState;
+    const first = entries[0];
+    if (first !== undefined) {
+      assert(first.index > state.durable, "an entry that was applied is never replaced");
+      if (first.index <= state.last) mark("log: conflicting suffix replaced");
+      state.truncateAfter(first.index - 1);
+    }
+    let from = 0;
+    do from = this.#appendSome(state, entries, from);
+    while (from < entries.length);
+    this.#appended(done);
+  }
+
+  reset(group: GroupId, at: Index, atTerm: Term, hardState: HardState, done: () => void): void {
+    const state = this.#group(group);
+    const frame = this.#frames.reserve(RECORD_HEADER_BYTES);
+    state.hardState = hardState;
+    state.restart({ index: at, term: atTerm });
+    writeRecordHeader(frame.writer, RecordKind.image, group, hardState, { index: at, term: atTerm }, 0);
+    state.newestSequence = frame.sequence;
+    this.#appended(done);
+  }
+
+  remove(group: GroupId, done: () => void): void {
+    const frame = this.#frames.reserve(REMOVE_RECORD_BYTES);
+    writeRemove(frame.writer, group);
+    this.#groups.delete(group);
+    this.#appended(done);
+  }
+
+  release(group: GroupId, durable: Index, wanted: Index): void {
+    const state = this.#groups.get(group);
+    if (state === undefined) return;
+    state.durable = Math.max(state.durable, durable);
+    state.wanted = wanted;
+  }
+
+  pin(group: GroupId, from: Index | undefined): void {
+    const state = this.#groups.get(group);
+    if (state !== undefined) state.pinned = from ?? Number.POSITIVE_INFINITY;
+  }
+
+  #group(group: GroupId): GroupState {
+    let state = this.#groups.get(group);
+    if (state === undefined) {
+      state = new GroupState(group, { index: 0, term: 0 });
+      this.#groups.set(group, state);
+    }
+    return state;
+  }
+
+  /**
+   * Writes one record with as many of `entries[from...]` as fit in one frame. Returns the position of the next entry.
+   */
+  #appendSome(state: GroupState, entries: readonly Entry[], from: number): number {
+    const first = entries[from];
+    let bytes = RECORD_HEADER_BYTES + (first === undefined ? 0 : entryBytes(first));
+    const frame = this.#reserve(bytes);
+    const left = this.#frames.left;
+    let to = first === undefined ? from : from + 1;
+    for (let entry = entries[to]; entry !== undefined; entry = entries[to]) {
+      bytes += entryBytes(entry);
+      if (bytes > left) break;
+      to += 1;
+    }
+    const previous = state.position(state.last);
+    writeRecordHeader(frame.writer, RecordKind.append, state.id, state.hardState, previous, to - from);
+    this.#writeEntries(state, frame, entries, from, to);
+    return to;
+  }
+
+  #writeImage(state: GroupState, keepAfter: number, entries: readonly Entry[]): void {
+    const previous = state.position(keepAfter);
+    let bytes = RECORD_HEADER_BYTES;
+    for (const entry of entries) bytes += entryBytes(entry);
+    const frame = this.#reserve(bytes);
+    state.restart(previous);
+    writeRecordHeader(frame.writer, RecordKind.image, state.id, state.hardState, previous, entries.length);
+    this.#writeEntries(state, frame, entries, 0, entries.length);
+    this.#sealed = false;
+  }
+
+  #writeEntries(state: GroupState, frame: Frame, entries: readonly Entry[], from: number, to: number): void {
+    for (let i = from; i < to; i += 1) {
+      const entry = entries[i] as Entry;
+      state.push(entry.index, entry.term, frame.sequence, frame.offset, ENTRY_HEADER_BYTES + entry.data.length);
+      writeEntry(frame.writer, entry, this.#env);
+    }
+    state.newestSequence = frame.sequence;
+    this.#stats.entries += to - from;
+  }
+
+  #reserve(bytes: number): Frame {
+    if (bytes > this.#frames.recordBytesMax) {
+      const detail = `A record has ${bytes} bytes, but the limit is ${this.#frames.recordBytesMax}.`;
+      this.#env.fatal(new SherdError("SHERD_LOG_ENTRY_TOO_LARGE", detail));
+    }
+    return this.#frames.reserve(bytes);
+  }
+
+  #appended(done: () => void): void {
+    assert(this.#onClosed === undefined, "nothing is appended to a log that is being closed");
+    this.#sealed = false;
+    this.#frames.whenDurable(done);
+  }
+
+  // --- writing
+
+  flush(): void {
+    this.#startWrite();
+  }
+
+  /** Starts the next write unless one is in flight. Records that are appended meanwhile share the following write. */
+  #startWrite(): void {
+    if (this.#writing === undefined) {
+      const frame = this.#frames.take();
+      if (frame === undefined) return;
+      this.#writing = frame;
+      this.#writeStarted = false;
+      this.#writingSinceMs = this.#env.monotonicMs();
+      this.#writingMs = 0;
+      this.#slowReported = false;
+    }
+    if (this.#writeStarted) return;
+    const frame = this.#writing;
+    const segment = this.#segments.get(frame.sequence);
+    // An `end` frame promises that the next segment exists, so it must wait for that segment.
+    const missing = segment === undefined || (frame.kind === FrameKind.end && !this.#segments.get(frame.sequence + 1));
+    this.#segments.prepare(missing ? frame.sequence + 1 : this.#frames.sequence + 1);
+    if (missing) return;
+    this.#writeStarted = true;
+    const parts = finishFrame(frame.writer, segment, frame, this.#env);
+    const zeros = zerosAfter(frame, segment.bytes);
+    if (zeros > 0) parts.push(PAGE_OF_ZEROS.subarray(0, zeros));
+    this.#stats.writes += 1;
+    this.#stats.writtenBytes += frame.end - frame.position;
+    this.#syncingSinceMs = this.#env.monotonicMs();
+    segment.file.write(frame.position, parts, () => this.#written(frame));
+  }
+
+  #written(frame: Frame): void {
+    this.#syncs.recordMs(this.#env.monotonicMs() - this.#syncingSinceMs);
+    this.#writing = undefined;
+    this.#idleMs = 0;
+    this.#segments.release(frame.firstLive);
+    this.#reader.advance(frame.sequence, frame.end);
+    // Start the next write before the callbacks run, to keep the disk busy.
+    this.#startWrite();
+    for (const done of frame.done) done();
+    this.#frames.recycle(frame);
+    this.#closeWhenIdle();
+  }
+
+  #onPrepared(): void {
+    this.#stats.segments += 1;
+    this.#startWrite();
+    this.#segments.prepare(this.#frames.sequence + 1);
+    this.#closeWhenIdle();
+  }
+
+  // --- retention and timers
+
+  exceedsRetention(group: GroupId): boolean {
+    const state = this.#groups.get(group);
+    return state !== undefined && this.#retention.exceedsRetention(state);
+  }
+
+  setDiskNearlyFull(nearlyFull: boolean): void {
+    this.#retention.diskNearlyFull = nearlyFull;
+  }
+
+  tick(): void {
+    if (this.#closed) return;
+    const nowMs = this.#env.monotonicMs();
+    const lastTickMs = this.#lastTickMs;
+    const passedMs = Math.min(nowMs - lastTickMs, TICK_MS_COUNTED_MAX);
+    this.#lastTickMs = nowMs;
+    this.#watchWrite(Math.min(nowMs - Math.max(lastTickMs, this.#writingSinceMs), TICK_MS_COUNTED_MAX));
+    this.#reader.tick();
+    this.#retention.tick(nowMs);
+    this.#shrinkIfQuiet(nowMs);
+    this.#idleMs = this.busy ? 0 : this.#idleMs + passedMs;
+    if (this.#idleMs >= LOG_SEAL_IDLE_MS && !this.#sealed) this.#seal();
+    this.flush();
+  }
+
+  /** Shrinks a quiet WAL, one step per tick, to the current segment and the one prepared after it. */
+  #shrinkIfQuiet(nowMs: number): void {
+    const { writtenBytes } = this.#stats;
+    if (writtenBytes > this.#quietUpToBytes) {
+      this.#quietUpToBytes = writtenBytes + this.#quietBytes;
+      this.#quietAtMs = nowMs + this.#quietMs;
+    }
+    if (nowMs < this.#quietAtMs || this.busy || this.#onClosed !== undefined) return;
+    this.#retention.freeOldSegments(nowMs);
+    // Only a durable frame can release segments, and a quiet WAL may write no other frame.
+    if (this.#segments.firstLive < this.#frames.firstLive) this.#seal();
+    else if (!this.#reader.busy && !this.#segments.busy) this.#segments.removeUnusedFile();
+  }
+
+  #watchWrite(passedMs: number): void {
+    if (this.#writing === undefined) return;
+    this.#writingMs += passedMs;
+    if (this.#writingMs >= LOG_WRITE_HANG_MS) {
+      mark("log: write hangs");
+      const path = this.#segments.get(this.#writing.sequence)?.path ?? "a new segment";
+      this.#env.fatal(
+        new SherdError(
+          "SHERD_DISK_HANGS",
+          `A write to ${path} has been running for ${Math.round(this.#writingMs)} ms.`,
+        ),
+      );
+    }
+    if (this.#writingMs >= LOG_WRITE_SLOW_MS && !this.#slowReported) {
+      this.#slowReported = true;
+      mark("log: slow write");
+      this.#handler.onSlowWrite(this.#writingMs);
+    }
+  }
+
+  #seal(): void {
+    this.#sealed = true;
+    this.#frames.seal();
+  }
+
+  close(done: () => void): void {
+    assert(this.#onClosed === undefined, "a log is closed once");
+    this.#onClosed = done;
+    this.#seal();
+    this.flush();
+  }
+
+  #closeWhenIdle(): void {
+    if (this.#onClosed === undefined || this.#closed || this.busy) return;
+    if (this.#segments.busy) return this.#segments.stopPreparing();
+    this.#closed = true;
+    this.#segments.close();
+    this.#onClosed();
+  }
+}

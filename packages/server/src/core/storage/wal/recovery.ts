@@ -1,0 +1,363 @@
+import {
+  assert,
+  type GroupId,
+  groupId,
+  index,
+  mark,
+  replicaId,
+  SherdError,
+  ShortInput,
+  term,
+} from "../../base/index.ts";
+import type { Disk, Env } from "../../env/index.ts";
+import {
+  decodeSegmentHeader,
+  FRAME_HEADER_BYTES,
+  FrameKind,
+  FrameReader,
+  LOG_FORMAT_VERSION,
+  RecordKind,
+  type RecordReader,
+  SEGMENT_HEADER_BYTES,
+  type SegmentHeader,
+} from "./format.ts";
+import type { FrameLocation } from "./frames.ts";
+import { GroupState } from "./group.ts";
+import { type FreeFile, segmentFileNumber } from "./segments.ts";
+
+/**
+ * The number of unused segment files that a start keeps; it deletes the rest. A running node deletes files only while
+ * its WAL is quiet.
+ */
+const LOG_FREE_SEGMENTS_MAX = 4;
+
+type FoundSegment = SegmentHeader & { readonly path: string };
+
+export interface Recovery {
+  readonly groups: Map<GroupId, GroupState>;
+  readonly live: readonly FoundSegment[];
+  readonly free: readonly FreeFile[];
+  readonly nextFile: number;
+  readonly firstLive: number;
+  /** The location of the next frame. */
+  readonly location: FrameLocation;
+  /** True if the directory had no WAL. */
+  readonly created: boolean;
+}
+
+/**
+ * Reads the WAL that an earlier process left. Only one write is ever in flight and a write is one frame, so only the
+ * final frame can be torn. That frame was never acknowledged and is truncated. Every other inconsistency is corruption
+ * and stops the start, because guessing could lose acknowledged writes.
+ *
+ * @throws SherdError SHERD_LOG_DAMAGED, SHERD_DATA_FORMAT or SHERD_DISK_READ_FAILED.
+ */
+export function recover(env: Env, disk: Disk, directory: string, segmentBytes: number): Recovery {
+  disk.makeDirectory(directory);
+  const files = new SegmentFiles(env, disk, directory);
+  const recovered = files.segments.length === 0 ? emptyLog(files) : new Replay(env, disk, files.segments).run();
+  if (files.corruptPath !== undefined) {
+    env.log("warn", "a segment file has an unreadable header; no segment is missing, so the file is recycled", {
+      file: files.corruptPath,
+    });
+  }
+  const retired = files.segments.filter((segment) => segment.sequence < recovered.firstLive);
+  const live: FoundSegment[] = [];
+  for (const segment of files.segments.slice(retired.length)) {
+    if (segment.sequence === recovered.firstLive + live.length) live.push(segment);
+    // This segment was prepared but never written, and its predecessor is missing. Its number will be reused.
+    else disk.removeFile(segment.path);
+  }
+  // A killed process may have left data in the page cache that a power failure could still lose.
+  for (const segment of live) disk.sync(segment.path);
+  const free = keepFree(disk, [...files.unused, ...retired], segmentBytes);
+  disk.sync(directory);
+  return { ...recovered, live, free, nextFile: files.nextFile };
+}
+
+function emptyLog(files: SegmentFiles): Pick<Recovery, "groups" | "firstLive" | "location" | "created"> {
+  if (files.corruptPath !== undefined) {
+    throw new SherdError("SHERD_LOG_DAMAGED", `${files.corruptPath} at offset 0: the segment header cannot be read.`);
+  }
+  return {
+    groups: new Map(),
+    firstLive: 1,
+    location: { sequence: 1, position: SEGMENT_HEADER_BYTES, number: 1 },
+    created: true,
+  };
+}
+
+/** Returns the files that can be recycled, and deletes the others. Deleting is slow, so it is best done at startup. */
+function keepFree(disk: Disk, files: readonly FreeFile[], segmentBytes: number): FreeFile[] {
+  const kept: FreeFile[] = [];
+  for (const file of files) {
+    if (file.bytes === segmentBytes && kept.length < LOG_FREE_SEGMENTS_MAX) {
+      disk.sync(file.path);
+      kept.push(file);
+    } else {
+      disk.removeFile(file.path);
+    }
+  }
+  return kept;
+}
+
+/** Classifies the files of the WAL directory by their headers. */
+class SegmentFiles {
+  /** The segments, ordered by their sequence numbers, which are unique. */
+  readonly segments: FoundSegment[] = [];
+  readonly unused: FreeFile[] = [];
+  /** A file with an unreadable header. If no segment is missing, the file's creation was merely interrupted. */
+  corruptPath: string | undefined;
+  nextFile = 1;
+
+  constructor(env: Env, disk: Disk, directory: string) {
+    const header = new Uint8Array(SEGMENT_HEADER_BYTES);
+    for (const name of disk.list(directory)) {
+      const number = segmentFileNumber(name);
+      const path = `${directory}/${name}`;
+      if (number === undefined) {
+        env.log("warn", "ignoring an unknown file in the directory of the write-ahead log", { file: path });
+        continue;
+      }
+      this.nextFile = Math.max(this.nextFile, number + 1);
+      this.#classify(path, disk.size(path), header.subarray(0, disk.readInto(path, 0, header)));
+    }
+    this.segments.sort((left, right) => left.sequence - right.sequence);
+    this.segments.forEach((segment, i) => {
+      if (segment.sequence === this.segments[i - 1]?.sequence) {
+        throw new SherdError(
+          "SHERD_LOG_DAMAGED",
+          `${segment.path} and ${this.segments[i - 1]?.path} both say that they are segment ${segment.sequence}.`,
+        );
+      }
+    });
+  }
+
+  #classify(path: string, bytes: number, header: Uint8Array): void {
+    const decoded = decodeSegmentHeader(header);
+    if (typeof decoded === "number") {
+      throw new SherdError(
+        "SHERD_DATA_FORMAT",
+        `${path} has format version ${decoded} of the log; this version of sherd reads ${LOG_FORMAT_VERSION}.`,
+      );
+    }
+    if (typeof decoded === "string") {
+      if (decoded === "damaged") this.corruptPath = path;
+      this.unused.push({ path, bytes });
+      return;
+    }
+    if (bytes < decoded.bytes) {
+      throw new SherdError(
+        "SHERD_LOG_DAMAGED",
+        `${path} at offset ${bytes}: the file ends here, but its header says that it has ${decoded.bytes} bytes.`,
+      );
+    }
+    this.segments.push({ ...decoded, path });
+  }
+}
+
+/** Rebuilds the groups from the frames of the live segments. */
+class Replay {
+  readonly #env: Env;
+  readonly #disk: Disk;
+  readonly #segments: ReadonlyMap<number, FoundSegment>;
+  readonly #newest: number;
+  readonly #groups = new Map<GroupId, GroupState>();
+  /** One buffer serves all segments. A new buffer for each would cost page faults and garbage collections. */
+  readonly #buffer: Uint8Array;
+  /** The segment that the buffer holds. */
+  #held: FoundSegment | undefined;
+  #number: number | undefined;
+
+  constructor(env: Env, disk: Disk, segments: readonly FoundSegment[]) {
+    this.#env = env;
+    this.#disk = disk;
+    this.#segments = new Map(segments.map((segment) => [segment.sequence, segment]));
+    this.#newest = Math.max(...this.#segments.keys());
+    this.#buffer = new Uint8Array(Math.max(...segments.map((segment) => segment.bytes)));
+  }
+
+  run(): Pick<Recovery, "groups" | "firstLive" | "location" | "created"> {
+    const firstLive = this.#findFirstLive();
+    for (let sequence = firstLive; ; sequence += 1) {
+      const segment = this.#segments.get(sequence);
+      if (segment === undefined) throw this.#missing(sequence);
+      const frames = this.#read(segment);
+      const { at, ended } = this.#replaySegment(segment, frames);
+      if (ended) continue;
+      this.#checkTail(segment, frames, at);
+      for (const state of this.#groups.values()) clampCommit(state);
+      return {
+        groups: this.#groups,
+        firstLive,
+        location: { sequence, position: at, number: this.#number ?? 1 },
+        created: false,
+      };
+    }
+  }
+
+  /**
+   * Finds the first live segment, which the newest frame names. A segment header repeats what durable frames had named
+   * when it was written. If a header names a later segment than any frame does, acknowledged frames are lost.
+   */
+  #findFirstLive(): number {
+    let firstLive = 1;
+    let newestSegment: FoundSegment | undefined;
+    for (let sequence = this.#newest; newestSegment === undefined; sequence -= 1) {
+      const segment = this.#segments.get(sequence);
+      if (segment === undefined) break;
+      if (!this.#startsWithFrame(segment)) continue;
+      const frames = this.#read(segment);
+      for (let at = SEGMENT_HEADER_BYTES; frames.isValid(at); at = frames.next(at)) {
+        firstLive = frames.firstLive(at);
+        newestSegment = segment;
+      }
+    }
+    for (const segment of this.#segments.values()) {
+      if (segment.firstLive <= firstLive) continue;
+      throw corruptionError(
+        newestSegment ?? segment,
+        SEGMENT_HEADER_BYTES,
+        `the frame that released the segments before ${segment.firstLive} cannot be read.`,
+      );
+    }
+    return firstLive;
+  }
+
+  #replaySegment(segment: FoundSegment, frames: FrameReader): { at: number; ended: boolean } {
+    let at = SEGMENT_HEADER_BYTES;
+    while (frames.isValid(at)) {
+      const number = frames.number(at);
+      if (this.#number !== undefined && number !== this.#number) {
+        throw corruptionError(segment, at, `frame ${number} was found where frame ${this.#number} was expected.`);
+      }
+      if (frames.kind(at) > FrameKind.end)
+        throw corruptionError(segment, at, `a frame has the unknown kind ${frames.kind(at)}.`);
+      this.#number = number + 1;
+      this.#replayFrame(segment, frames, at);
+      const ended = frames.kind(at) === FrameKind.end;
+      at = frames.next(at);
+      if (ended) return { at, ended: true };
+    }
+    return { at, ended: false };
+  }
+
+  #replayFrame(segment: FoundSegment, frames: FrameReader, at: number): void {
+    const records = frames.records(at);
+    try {
+      while (records.next()) {
+        if (!this.#apply(records, segment.sequence)) {
+          throw corruptionError(
+            segment,
+            at,
+            `a record of group ${records.group} does not follow from those before it.`,
+          );
+        }
+      }
+    } catch (error) {
+      if (error instanceof ShortInput) throw corruptionError(segment, at, "a record extends beyond its frame.");
+      throw error;
+    }
+  }
+
+  /** Applies a record by the same steps as `WriteAheadLog` does at run time. Returns false if it is inconsistent. */
+  #apply(record: RecordReader, sequence: number): boolean {
+    const id = groupId(record.group);
+    if (record.kind === RecordKind.remove) {
+      this.#groups.delete(id);
+      return true;
+    }
+    if (record.kind !== RecordKind.append && record.kind !== RecordKind.image) return false;
+    const previous = { index: record.previousIndex, term: record.previousTerm };
+    let state = this.#groups.get(id);
+    if (state === undefined) {
+      state = new GroupState(id, previous);
+      this.#groups.set(id, state);
+    } else if (record.kind === RecordKind.image || previous.index < state.truncatedIndex) {
+      // An append can start before the group's first retained entry if older segments were released. It then replaced
+      // entries in those segments, and contains everything from its start on.
+      state.restart(previous);
+    } else if (previous.index > state.last) {
+      return false;
+    } else {
+      if (previous.index < state.last) mark("log: conflicting suffix replayed");
+      state.truncateAfter(previous.index);
+    }
+    state.hardState = { term: term(record.term), vote: replicaId(record.vote), commit: index(record.commit) };
+    state.newestSequence = sequence;
+    while (record.nextEntry()) {
+      if (record.entryIndex !== state.last + 1) return false;
+      state.push(record.entryIndex, record.entryTerm, sequence, record.entryAt, record.entryBytes);
+    }
+    return true;
+  }
+
+  /** Checks that no valid frame follows `at`. Only then is `at` a clean end or a torn write, and not corruption. */
+  #checkTail(segment: FoundSegment, frames: FrameReader, at: number): void {
+    const later = frames.find(at);
+    if (later !== undefined) {
+      throw corruptionError(segment, at, `a frame cannot be read, but a later one at offset ${later} is intact.`);
+    }
+    if (frames.hasHeader(at)) {
+      mark("log: torn final frame truncated");
+      this.#env.log("warn", "truncating a torn write at the end of the write-ahead log; it was never acknowledged", {
+        file: segment.path,
+        offset: at,
+      });
+    }
+    // The reads below overwrite the buffer of `frames`, which must not be used from here on.
+    for (const next of this.#segments.values()) {
+      if (next.sequence > segment.sequence && this.#startsWithFrame(next)) {
+        throw corruptionError(
+          segment,
+          at,
+          `a frame cannot be read, but segment ${next.sequence} (${next.path}) contains later frames.`,
+        );
+      }
+    }
+  }
+
+  #read(segment: FoundSegment): FrameReader {
+    if (this.#held !== segment) this.#fill(segment, segment.bytes);
+    this.#held = segment;
+    return new FrameReader(this.#buffer.subarray(0, segment.bytes), segment, this.#env);
+  }
+
+  /** Returns true if the segment starts with a valid frame. A segment that was only prepared is not read in full. */
+  #startsWithFrame(segment: FoundSegment): boolean {
+    const first = SEGMENT_HEADER_BYTES + FRAME_HEADER_BYTES;
+    this.#held = undefined;
+    this.#fill(segment, first);
+    const started = new FrameReader(this.#buffer.subarray(0, first), segment, this.#env).hasHeader(
+      SEGMENT_HEADER_BYTES,
+    );
+    return started && this.#read(segment).isValid(SEGMENT_HEADER_BYTES);
+  }
+
+  #fill(segment: FoundSegment, bytes: number): void {
+    const length = this.#disk.readInto(segment.path, 0, this.#buffer.subarray(0, bytes));
+    assert(length === bytes, "a segment file does not shrink while it is read");
+  }
+
+  #missing(sequence: number): SherdError {
+    const before = this.#segments.get(sequence - 1)?.path ?? "the newest frame";
+    return new SherdError(
+      "SHERD_LOG_DAMAGED",
+      `Segment ${sequence} of the log is missing, or its header cannot be read; ${before} says that it is needed.`,
+    );
+  }
+}
+
+/**
+ * Limits the commit index to the last entry. A torn frame may have held entries that an earlier frame's hard state
+ * already counts as committed.
+ */
+function clampCommit(state: GroupState): void {
+  if (state.hardState.commit <= state.last) return;
+  mark("recovery: commit beyond the log's end");
+  state.hardState = { ...state.hardState, commit: index(state.last) };
+}
+
+function corruptionError(segment: FoundSegment, offset: number, what: string): SherdError {
+  return new SherdError("SHERD_LOG_DAMAGED", `${segment.path} at offset ${offset}: ${what}`);
+}

@@ -1,0 +1,236 @@
+import { assert, type GroupId, index, mark } from "../../base/index.ts";
+import type { Entry } from "../../raft/index.ts";
+import { RECORD_HEADER_BYTES } from "./format.ts";
+import type { FrameQueue } from "./frames.ts";
+import type { GroupState } from "./group.ts";
+import type { EntryReader } from "./reader.ts";
+import type { Segments } from "./segments.ts";
+import type { LogHandler } from "./types.ts";
+
+/** The interval at which a flush is requested again for a group that holds old segments. */
+const LOG_PRESSURE_REPEAT_MS = 1_000;
+/** The same interval for a WAL within its limit. It is longer because each such flush creates an SSTable. */
+const LOG_QUIET_PRESSURE_REPEAT_MS = 30_000;
+
+/** Writes an image record, which replaces the group's log with `entries`. */
+export type WriteImage = (state: GroupState, keepAfter: number, entries: readonly Entry[]) => void;
+
+/** A flush that was requested for a group: its durable index at that time, and when the request may be repeated. */
+interface FlushRequest {
+  durable: number;
+  untilMs: number;
+}
+
+/** The last index that can be dropped if the entries that followers and snapshots need are kept. */
+const droppableUnlessWanted = (state: GroupState): number => Math.min(droppableUnlessPinned(state), state.wanted - 1);
+/** The last index that can be dropped if only the entries that snapshots need are kept. */
+const droppableUnlessPinned = (state: GroupState): number => Math.min(state.durable, state.pinned - 1);
+/** The last index that can be dropped at all, because the store has flushed it. */
+const droppableIfFlushed = (state: GroupState): number => state.durable;
+
+/**
+ * Decides which segments are still needed. Entries are dropped in whole segments, oldest first. An unneeded entry costs
+ * nothing until its segment is released, and may still help a slow follower.
+ *
+ * What is kept depends on the WAL's size:
+ * - Up to the retention limit, all entries that followers need.
+ * - Up to the higher limit for pins, the entries that follow a snapshot in transfer.
+ * - Beyond that, only the entries that the store has not flushed.
+ *
+ * An idle group with few entries is rewritten at the head of the WAL, so that it no longer holds an old segment.
+ */
+export class Retention {
+  readonly #groups: ReadonlyMap<GroupId, GroupState>;
+  readonly #frames: FrameQueue;
+  readonly #segments: Segments;
+  readonly #reader: EntryReader;
+  readonly #handler: LogHandler;
+  readonly #writeImage: WriteImage;
+  readonly #retainedBytesMax: number;
+  readonly #pinnedBytesMax: number;
+  readonly #keptBytesMax: number;
+  readonly #rewriteBytesMax: number;
+  readonly #flushRequests = new Map<GroupId, FlushRequest>();
+  #rewriting = false;
+  #nextQuietFlushMs = 0;
+  rewrites = 0;
+  /**
+   * While this is true, pins are ignored. A wasted snapshot costs less than a full disk, which stops the whole node.
+   */
+  diskNearlyFull = false;
+
+  constructor(options: {
+    readonly groups: ReadonlyMap<GroupId, GroupState>;
+    readonly frames: FrameQueue;
+    readonly segments: Segments;
+    readonly reader: EntryReader;
+    readonly handler: LogHandler;
+    readonly writeImage: WriteImage;
+    readonly retainedBytesMax: number;
+    readonly pinnedBytesMax: number;
+    readonly keptBytesMax: number;
+    readonly rewriteBytesMax: number;
+  }) {
+    this.#groups = options.groups;
+    this.#frames = options.frames;
+    this.#segments = options.segments;
+    this.#reader = options.reader;
+    this.#handler = options.handler;
+    this.#writeImage = options.writeImage;
+    this.#retainedBytesMax = options.retainedBytesMax;
+    this.#pinnedBytesMax = options.pinnedBytesMax;
+    this.#keptBytesMax = options.keptBytesMax;
+    this.#rewriteBytesMax = options.rewriteBytesMax;
+  }
+
+  get retainedBytes(): number {
+    let bytes = this.#frames.position;
+    for (let at = this.#frames.firstLive; at < this.#frames.sequence; at += 1) bytes += this.#segments.bytesOf(at);
+    return bytes;
+  }
+
+  /** The WAL size beyond which pins are ignored. */
+  get #pinnedLimit(): number {
+    return this.#retainedBytesMax + (this.diskNearlyFull ? 0 : this.#pinnedBytesMax);
+  }
+
+  /** See `Log.exceedsRetention`. Unflushed entries are never dropped, and a corrupt replica never flushes them. */
+  exceedsRetention(state: GroupState): boolean {
+    const limit = this.#retainedBytesMax + (this.diskNearlyFull ? 0 : this.#keptBytesMax);
+    return this.retainedBytes > limit && state.firstNeeded(state.durable) <= this.#frames.firstLive;
+  }
+
+  tick(nowMs: number): void {
+    // There is nothing to release while only one segment is in use.
+    if (this.#frames.firstLive === this.#frames.sequence) return;
+    this.#dropBefore(this.#firstNeeded(droppableUnlessWanted));
+    if (this.retainedBytes <= this.#retainedBytesMax) {
+      this.#flushRequests.clear();
+      return;
+    }
+    mark("log: retention limit exceeded");
+    this.#shrinkTo(this.#retainedBytesMax, droppableUnlessPinned);
+    this.#shrinkTo(this.#pinnedLimit, droppableIfFlushed);
+    if (this.retainedBytes > this.#retainedBytesMax) this.#freeOldestSegment(nowMs);
+  }
+
+  /**
+   * Frees the oldest segment of a quiet WAL, which would otherwise keep it until the WAL reached its limit. The groups
+   * that hold the segment are flushed and then rewritten. No entry that a follower or a snapshot needs is dropped.
+   */
+  freeOldSegments(nowMs: number): void {
+    const oldest = this.#frames.firstLive;
+    if (oldest === this.#frames.sequence) return;
+    const droppable = (state: GroupState): number => Math.max(state.truncatedIndex, droppableUnlessWanted(state));
+    const holders = [...this.#groups.values()].filter(
+      (state) => state.firstNeeded(droppableUnlessWanted(state)) <= oldest,
+    );
+    // A flush would not help while followers still need flushed entries in that segment.
+    if (holders.some((state) => droppable(state) < Math.min(state.durable, state.last))) return;
+    const unflushed = holders.filter((state) => state.last > state.durable);
+    if (unflushed.length > 0 && nowMs >= this.#nextQuietFlushMs) {
+      this.#nextQuietFlushMs = nowMs + LOG_QUIET_PRESSURE_REPEAT_MS;
+      this.#handler.onPressure(unflushed.map(({ id }) => id));
+    }
+    for (const state of holders) if (droppable(state) >= state.last) this.#write(state, state.last, []);
+  }
+
+  /** Returns the first segment that is still needed if each group drops its entries up to `drop(state)`. */
+  #firstNeeded(drop: (state: GroupState) => number): number {
+    let first = this.#frames.sequence;
+    for (const state of this.#groups.values()) first = Math.min(first, state.firstNeeded(drop(state)));
+    return first;
+  }
+
+  /** Releases segments until the WAL fits in `bytesMax`, but drops no entries beyond `drop(state)`. */
+  #shrinkTo(bytesMax: number, drop: (state: GroupState) => number): void {
+    this.#dropBefore(Math.min(this.#firstWithin(bytesMax), this.#firstNeeded(drop)));
+  }
+
+  #firstWithin(bytesMax: number): number {
+    let bytes = this.retainedBytes;
+    let first = this.#frames.firstLive;
+    while (bytes > bytesMax && first < this.#frames.sequence) {
+      bytes -= this.#segments.bytesOf(first);
+      first += 1;
+    }
+    return first;
+  }
+
+  #dropBefore(sequence: number): void {
+    if (sequence <= this.#frames.firstLive) return;
+    this.#frames.firstLive = sequence;
+    for (const state of this.#groups.values()) {
+      const drop = state.locations.firstIn(sequence) - 1;
+      if (drop <= state.truncatedIndex) continue;
+      assert(drop <= state.durable, "only what the store has durably flushed is dropped");
+      state.dropThrough(drop);
+      this.#handler.onTruncated(state.id, index(drop));
+    }
+  }
+
+  /** Rewrites each group that holds the oldest segment, or requests a flush for it. */
+  #freeOldestSegment(nowMs: number): void {
+    const oldest = this.#frames.firstLive;
+    const ask: GroupId[] = [];
+    for (const state of this.#groups.values()) {
+      if (state.firstNeeded(state.durable) > oldest) continue;
+      if ((state.last <= state.durable || this.#flushWasTried(state, nowMs)) && this.#rewrite(state)) continue;
+      if (this.#shouldRequestFlush(state, nowMs)) ask.push(state.id);
+    }
+    if (ask.length > 0) this.#handler.onPressure(ask);
+  }
+
+  /**
+   * Returns true if a requested flush has completed or timed out. The remaining entries are then not applied or not
+   * committed, so another flush would not release them.
+   */
+  #flushWasTried(state: GroupState, nowMs: number): boolean {
+    const request = this.#flushRequests.get(state.id);
+    return request !== undefined && (state.durable > request.durable || nowMs >= request.untilMs);
+  }
+
+  #shouldRequestFlush(state: GroupState, nowMs: number): boolean {
+    if (state.last <= state.durable) return false;
+    const request = this.#flushRequests.get(state.id);
+    if (request !== undefined && nowMs < request.untilMs) return false;
+    this.#flushRequests.set(state.id, { durable: state.durable, untilMs: nowMs + LOG_PRESSURE_REPEAT_MS });
+    return true;
+  }
+
+  /** Rewrites the group's needed entries at the head of the WAL. Returns false if they are too large. */
+  #rewrite(state: GroupState): boolean {
+    const limit = Math.min(this.#rewriteBytesMax, this.#frames.recordBytesMax - RECORD_HEADER_BYTES);
+    const pinsHold = this.retainedBytes <= this.#pinnedLimit;
+    const droppable = pinsHold ? droppableUnlessPinned(state) : droppableIfFlushed(state);
+    let keepAfter = Math.max(state.truncatedIndex, droppableUnlessWanted(state));
+    if (state.bytesAbove(keepAfter, limit) > limit) keepAfter = Math.max(state.truncatedIndex, droppable);
+    if (state.bytesAbove(keepAfter, limit) > limit) {
+      mark("log: group too large to rewrite");
+      return false;
+    }
+    if (keepAfter >= state.last) {
+      this.#write(state, state.last, []);
+    } else if (!this.#rewriting && this.#reader.isReadable(state, state.last)) {
+      this.#rewriting = true;
+      this.#reader.readAll(state, keepAfter + 1, (entries) => {
+        this.#rewriting = false;
+        // An image replaces the group's whole log, so it would erase a record that was appended during the read. Such a
+        // record changes the last index, or moves the last entry, which the reader detects. The next tick retries.
+        const current = this.#groups.get(state.id) === state && state.truncatedIndex <= keepAfter;
+        if (current && entries.length === state.last - keepAfter) this.#write(state, keepAfter, entries);
+        else mark("log: rewrite overtaken by a write");
+      });
+    }
+    return true;
+  }
+
+  #write(state: GroupState, keepAfter: number, entries: readonly Entry[]): void {
+    const truncated = state.truncatedIndex;
+    mark(entries.length === 0 ? "log: group rewritten without entries" : "log: group rewritten with entries");
+    this.#writeImage(state, keepAfter, entries);
+    this.rewrites += 1;
+    this.#flushRequests.delete(state.id);
+    if (keepAfter > truncated) this.#handler.onTruncated(state.id, index(keepAfter));
+  }
+}

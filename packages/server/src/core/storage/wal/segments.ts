@@ -1,0 +1,177 @@
+import { assert, mark } from "../../base/index.ts";
+import type { Disk, DiskFile, Env } from "../../env/index.ts";
+import { encodeSegmentHeader, type SegmentHeader } from "./format.ts";
+
+/** One use of a segment file. A recycled file becomes a new segment. */
+export interface Segment extends SegmentHeader {
+  readonly path: string;
+  readonly file: DiskFile;
+}
+
+/** A segment file that can be recycled. */
+export interface FreeFile {
+  readonly path: string;
+  readonly bytes: number;
+}
+
+const segmentPath = (directory: string, file: number): string =>
+  `${directory}/${String(file).padStart(8, "0")}.segment`;
+
+const SEGMENT_NAME = /^(\d{8})\.segment$/;
+
+export function segmentFileNumber(name: string): number | undefined {
+  const digits = SEGMENT_NAME.exec(name)?.[1];
+  return digits === undefined ? undefined : Number(digits);
+}
+
+/**
+ * Manages the live segments and the free files. Files are created and zero-filled in advance, and are never renamed: a
+ * file's header says which segment it holds.
+ */
+export class Segments {
+  readonly #env: Env;
+  readonly #disk: Disk;
+  readonly #directory: string;
+  readonly #bytes: number;
+  readonly #live = new Map<number, Segment>();
+  readonly #free: FreeFile[];
+  /** Released files that cannot be recycled because the configured segment size has changed. */
+  readonly #unusable: FreeFile[] = [];
+  readonly #files = new Map<string, DiskFile>();
+  readonly #onPrepared: () => void;
+  #nextFile: number;
+  #nextSequence: number;
+  #firstLive: number;
+  #preparing = false;
+  /** Cancels the file creation in flight. */
+  #cancelCreation: (() => void) | undefined;
+  #stopped = false;
+
+  constructor(options: {
+    readonly env: Env;
+    readonly disk: Disk;
+    readonly directory: string;
+    readonly bytes: number;
+    readonly live: readonly (SegmentHeader & { readonly path: string })[];
+    readonly free: readonly FreeFile[];
+    readonly nextFile: number;
+    readonly firstLive: number;
+    readonly onPrepared: () => void;
+  }) {
+    this.#env = options.env;
+    this.#disk = options.disk;
+    this.#directory = options.directory;
+    this.#bytes = options.bytes;
+    this.#free = [...options.free];
+    this.#nextFile = options.nextFile;
+    this.#firstLive = options.firstLive;
+    this.#onPrepared = options.onPrepared;
+    this.#nextSequence = options.firstLive;
+    for (const segment of options.live) {
+      this.#live.set(segment.sequence, { ...segment, file: this.#open(segment.path) });
+      this.#nextSequence = Math.max(this.#nextSequence, segment.sequence + 1);
+    }
+  }
+
+  get(sequence: number): Segment | undefined {
+    return this.#live.get(sequence);
+  }
+
+  /** Returns the size of a segment, or the size that it will have once it is prepared. */
+  bytesOf(sequence: number): number {
+    return this.#live.get(sequence)?.bytes ?? this.#bytes;
+  }
+
+  /** True while a file is being created or its header is being written. */
+  get busy(): boolean {
+    return this.#preparing;
+  }
+
+  /** Prepares the next segment in the background, unless all segments up to `sequence` exist. */
+  prepare(sequence: number): void {
+    if (this.#preparing || this.#stopped || this.#nextSequence > sequence) return;
+    this.#preparing = true;
+    const next = (path: string): void => this.#begin(this.#nextSequence, path);
+    const free = this.#free.pop();
+    if (free !== undefined) {
+      mark("log: segment file recycled");
+      next(free.path);
+      return;
+    }
+    const path = segmentPath(this.#directory, this.#nextFile);
+    this.#nextFile += 1;
+    this.#cancelCreation = this.#disk.createZeroed(path, this.#bytes, (complete) => {
+      this.#cancelCreation = undefined;
+      if (complete) return next(path);
+      this.#preparing = false;
+      this.#onPrepared();
+    });
+  }
+
+  /**
+   * Stops preparing segments because the WAL is closing. Zero-filling a file on a slow disk would delay the shutdown,
+   * so it is cancelled. The next start deletes the partial file.
+   */
+  stopPreparing(): void {
+    this.#stopped = true;
+    this.#cancelCreation?.();
+  }
+
+  /** Frees the segments before `firstLive` for recycling. A durable frame must have declared them unneeded. */
+  release(firstLive: number): void {
+    for (; this.#firstLive < firstLive; this.#firstLive += 1) {
+      const segment = this.#live.get(this.#firstLive);
+      assert(segment !== undefined, "segments are released once each, in order");
+      this.#live.delete(segment.sequence);
+      (segment.bytes === this.#bytes ? this.#free : this.#unusable).push({ path: segment.path, bytes: segment.bytes });
+    }
+  }
+
+  /** The first segment that has not been released. */
+  get firstLive(): number {
+    return this.#firstLive;
+  }
+
+  /** Deletes one unused file, if there is one. This blocks the node for about 20 ms. No read may be in flight. */
+  removeUnusedFile(): void {
+    const unused = this.#unusable.pop() ?? this.#free.pop();
+    if (unused === undefined) return;
+    mark("log: unused segment file deleted");
+    this.#files.get(unused.path)?.close();
+    this.#files.delete(unused.path);
+    this.#disk.removeFile(unused.path);
+  }
+
+  close(): void {
+    for (const file of this.#files.values()) file.close();
+  }
+
+  /**
+   * Writes the segment header. The segment is used only once the header is durable, so no frame precedes its header.
+   */
+  #begin(sequence: number, path: string): void {
+    const header: SegmentHeader = {
+      sequence,
+      epochLow: (this.#env.random32() | 1) >>> 0,
+      epochHigh: this.#env.random32() >>> 0,
+      bytes: this.#bytes,
+      firstLive: this.#firstLive,
+    };
+    const file = this.#open(path);
+    file.write(0, [encodeSegmentHeader(header)], () => {
+      this.#live.set(sequence, { ...header, path, file });
+      this.#nextSequence = sequence + 1;
+      this.#preparing = false;
+      this.#onPrepared();
+    });
+  }
+
+  #open(path: string): DiskFile {
+    let file = this.#files.get(path);
+    if (file === undefined) {
+      file = this.#disk.open(path);
+      this.#files.set(path, file);
+    }
+    return file;
+  }
+}

@@ -1,0 +1,115 @@
+import type { DurationHistogram, GroupId, Index, Term } from "../../base/index.ts";
+import type { Entry, HardState } from "../../raft/index.ts";
+
+/** The state of one group as recovery found it. */
+export interface RecoveredGroup {
+  readonly group: GroupId;
+  readonly hardState: HardState;
+  /** The position before the first retained entry. */
+  readonly truncated: { readonly index: Index; readonly term: Term };
+  readonly termRuns: readonly { readonly first: Index; readonly term: Term }[];
+  /** The last index. It equals `truncated.index` if the group has no entries. */
+  readonly last: Index;
+}
+
+export interface LogHandler {
+  /** Called when the WAL has dropped the group's entries up to `index`. The handler must tell the Raft core. */
+  onTruncated(group: GroupId, index: Index): void;
+  /** Called once for each write that has run for LOG_WRITE_SLOW_MS. The handler should transfer leadership away. */
+  onSlowWrite(runningMs: number): void;
+  /**
+   * Called when these groups keep old segments from being recycled. The handler must flush the store and then call
+   * `release` again. If an idle group still holds a segment after that, the WAL rewrites the group's entries.
+   */
+  onPressure(groups: readonly GroupId[]): void;
+}
+
+export interface LogOptions {
+  /** The directory of the segment files, relative to the disk's root. */
+  readonly directory?: string;
+  readonly segmentBytes?: number;
+  readonly frameBytesMax?: number;
+  /** Entry data of at least this size is written from its own buffer, without a copy into the frame. */
+  readonly lentBytesMin?: number;
+  readonly retainedBytesMax?: number;
+  readonly pinnedBytesMax?: number;
+  readonly keptBytesMax?: number;
+  readonly rewriteBytesMax?: number;
+  /** After this long with almost no writes, the WAL frees the disk space that it does not need. */
+  readonly quietMs?: number;
+}
+
+/** Statistics since the start of the process. */
+export interface LogStats {
+  readonly writes: number;
+  readonly writtenBytes: number;
+  readonly entries: number;
+  /** The number of segments that were prepared, in new or recycled files. */
+  readonly segments: number;
+  /** The number of times that a group was rewritten in order to release old segments. */
+  readonly carries: number;
+  /** The duration of each write until it was durable. */
+  readonly syncs: DurationHistogram;
+}
+
+/** The write-ahead log of a node, for all of its groups. */
+export interface Log {
+  /** True if the directory had no WAL. A node whose store has data must then refuse to start. */
+  readonly created: boolean;
+  /** The groups as they were at startup. The map is not updated. */
+  readonly recovered: ReadonlyMap<GroupId, RecoveredGroup>;
+  first(group: GroupId): Index;
+  last(group: GroupId): Index;
+  /** Returns the term at `index`, or undefined if the WAL does not have that position. */
+  term(group: GroupId, index: Index): Term | undefined;
+  /** Reads the entries [from, to) synchronously. Use this only at startup. */
+  readNow(group: GroupId, from: Index, to: Index): Entry[];
+  /**
+   * Adds entries to the current frame. They replace the group's entries from the first one's index on. `done` is called
+   * when the frame is durable, in the order of the calls.
+   */
+  append(group: GroupId, hardState: HardState | undefined, entries: readonly Entry[], done: () => void): void;
+  /** Discards the group's entries, so that its log continues after (index, term). Snapshots and recovery use this. */
+  reset(group: GroupId, index: Index, term: Term, hardState: HardState, done: () => void): void;
+  /** Removes the group from the WAL. */
+  remove(group: GroupId, done: () => void): void;
+  /**
+   * Starts to write the current frame. Call this at the end of each event-loop iteration. If a write is in flight, the
+   * frame is written as soon as that write completes.
+   */
+  flush(): void;
+  /**
+   * Reads the entries [from, to), up to about `bytesMax` but at least one. The result is empty if the entries were
+   * dropped or replaced meanwhile.
+   */
+  read(group: GroupId, from: Index, to: Index, bytesMax: number, done: (entries: Entry[]) => void): void;
+  /**
+   * Tells the WAL which entries it may drop. `durable` is the applied index that the store has flushed; no later entry
+   * is ever dropped. `wanted` is the first index that live followers still need; those entries are kept within
+   * LOG_RETAINED_BYTES_MAX.
+   */
+  release(group: GroupId, durable: Index, wanted: Index): void;
+  /**
+   * Keeps the entries from `from` on for a follower that is receiving a snapshot and will need them afterwards. Pinned
+   * entries have their own, higher limit. Pass undefined to remove the pin.
+   */
+  pin(group: GroupId, from: Index | undefined): void;
+  /**
+   * Returns true if the WAL exceeds its normal limit by more than LOG_KEPT_BYTES_MAX and this group holds its oldest
+   * segment. A replica whose rows were discarded never flushes, so it must stop appending then.
+   */
+  exceedsRetention(group: GroupId): boolean;
+  /** While the disk is nearly full, pins are ignored, so that the WAL recycles files instead of creating new ones. */
+  setDiskNearlyFull(nearlyFull: boolean): void;
+  /** Must be called every TICK_MS. It releases segments, watches for slow writes, and seals an idle WAL. */
+  tick(): void;
+  /** True while a write is in flight or queued. */
+  readonly busy: boolean;
+  /** How long the write in flight has been running, or 0 if there is none. */
+  readonly writingMs: number;
+  /** The size of all segments that are still needed. */
+  readonly retainedBytes: number;
+  readonly stats: LogStats;
+  /** Writes the pending frames and a seal, then closes the files. */
+  close(done: () => void): void;
+}

@@ -1,0 +1,229 @@
+import { assert, type NodeId, type RateLimitedLog } from "../base/index.ts";
+import type { CloseReason, Env, PeerLinksHandler } from "../env/index.ts";
+import type { NodeInfo } from "../replication/cluster/index.ts";
+import { FrameQueue } from "./frames.ts";
+import { PEER_PING_MS } from "./limits.ts";
+import type { PeerRegistry } from "./peer-registry.ts";
+import type { PeerAddress, PeerStream } from "./stream.ts";
+
+const PEER_REDIAL_MS_MIN = 50;
+const PEER_REDIAL_MS_MAX = 1_000;
+/**
+ * Immediate redials after a link breaks. A dying process may still accept the first connection and refuse only the
+ * next.
+ */
+const PEER_REDIALS_AT_ONCE = 3;
+
+/** Exponential backoff for redialing, with jitter so that nodes that lost each other do not retry in lockstep. */
+export class Backoff {
+  readonly #env: Env;
+  #pauseMs = PEER_REDIAL_MS_MIN;
+  atMs = 0;
+
+  constructor(env: Env) {
+    this.#env = env;
+  }
+
+  /** Allows the next attempt immediately and returns to the shortest delay. */
+  reset(): void {
+    this.#pauseMs = PEER_REDIAL_MS_MIN;
+    this.atMs = 0;
+  }
+
+  failed(nowMs: number): void {
+    const jitter = (this.#env.random32() >>> 0) / 0x1_0000_0000;
+    this.atMs = nowMs + this.#pauseMs * (0.5 + jitter / 2);
+    this.#pauseMs = Math.min(this.#pauseMs * 2, PEER_REDIAL_MS_MAX);
+  }
+
+  /** Delays the next attempt by a fixed time. */
+  pause(nowMs: number, pauseMs: number): void {
+    this.atMs = nowMs + pauseMs;
+  }
+}
+
+/** The link to one peer: the outgoing stream, the incoming stream and the send queue. */
+export class Link {
+  readonly node: NodeId;
+  readonly queue: FrameQueue;
+  readonly backoff: Backoff;
+  /** The stream that this node dialed. It is ready once its `peer` is set. */
+  outgoing: PeerStream | undefined;
+  /** The stream that the peer dialed, once its handshake has been accepted. */
+  incoming: PeerStream | undefined;
+  /** The state last reported to the handler. */
+  up = false;
+  /** True if the link has been up and the exit of the peer's process has not been reported since. */
+  #mayBeGone = false;
+  /** True if a connection to `#provenAddress` was refused. */
+  refused = false;
+  /** The address of the last outgoing stream that completed its handshake. */
+  #provenAddress: PeerAddress | undefined;
+  /** Remaining redials that skip the backoff. */
+  #redialsAtOnce: number = PEER_REDIALS_AT_ONCE;
+  #pingedMs = 0;
+  /** True if the link has messages for the next flush. */
+  dirty = false;
+  droppedMessages = 0;
+  /** At most two addresses to dial, best first: the one that the peer advertises and the one where it was reached. */
+  #addresses: PeerAddress[] = [];
+
+  readonly #carriedByOutgoing: boolean;
+
+  constructor(env: Env, self: NodeId, node: NodeId) {
+    this.node = node;
+    this.#carriedByOutgoing = self < node;
+    this.queue = new FrameQueue(env);
+    this.backoff = new Backoff(env);
+  }
+
+  /** Logs a warning if the queue has dropped messages since the last call. */
+  logDropped(complaints: RateLimitedLog, nowMs: number, peer: string | undefined): void {
+    if (this.droppedMessages === 0) return;
+    const fields = { peer, queuedBytes: this.queue.bytes, messages: this.droppedMessages };
+    const what = "messages to a peer that reads too slowly were dropped";
+    complaints.log(nowMs, "warn", `queue ${this.node}`, what, fields);
+    this.droppedMessages = 0;
+  }
+
+  /** Call every tick. If the outgoing stream is ready, sends the registry's new changes and, when due, a ping. */
+  sendGossipAndPing(registry: PeerRegistry, nowMs: number): void {
+    const { outgoing } = this;
+    if (outgoing?.peer === undefined) return;
+    if (outgoing.gossipedVersion < registry.version && !outgoing.blocked) {
+      outgoing.sendGossip(registry.changedSince(outgoing.gossipedVersion));
+      outgoing.gossipedVersion = registry.version;
+    }
+    if (nowMs - this.#pingedMs >= PEER_PING_MS) {
+      this.#pingedMs = nowMs;
+      if (outgoing.takeQuiet()) outgoing.sendPing();
+    }
+  }
+
+  get address(): PeerAddress | undefined {
+    return this.#addresses[0];
+  }
+
+  /** True if the outgoing stream has completed its handshake. */
+  get ready(): boolean {
+    return this.outgoing?.peer !== undefined;
+  }
+
+  /**
+   * The stream that carries the messages of both directions. It is the one dialed by the node with the lower id, so
+   * both ends agree. One stream per direction would double the number of packets, because TCP acknowledgements could
+   * not piggyback on replies.
+   */
+  get carrier(): PeerStream | undefined {
+    const stream = this.#carriedByOutgoing ? this.outgoing : this.incoming;
+    return stream?.peer === undefined ? undefined : stream;
+  }
+
+  /** Removes a closed stream. If it carried the messages, the send queue is dropped too. */
+  remove(stream: PeerStream): void {
+    const outgoing = this.outgoing === stream;
+    assert(outgoing || this.incoming === stream, "a link removes a stream that it has");
+    if (outgoing) this.outgoing = undefined;
+    else this.incoming = undefined;
+    if (outgoing === this.#carriedByOutgoing) this.queue.clear();
+  }
+
+  /** True if both streams are ready and lead to the same start of the peer. */
+  get usable(): boolean {
+    const there = this.outgoing?.peer;
+    const back = this.incoming?.peer;
+    return there !== undefined && back !== undefined && there.bootCounter === back.bootCounter;
+  }
+
+  /** Call when the outgoing stream has completed its handshake with the peer at `address`. */
+  arrived(address: PeerAddress, nowMs: number): void {
+    this.#provenAddress = { host: address.host, port: address.port };
+    this.prefer(this.#provenAddress);
+    this.refused = false;
+    this.#pingedMs = nowMs;
+  }
+
+  /** Removes the closed outgoing stream. Returns true if the caller should redial immediately. */
+  outgoingEnded(reason: CloseReason, nowMs: number): boolean {
+    const stream = this.outgoing as PeerStream;
+    const wasReady = stream.peer !== undefined;
+    this.remove(stream);
+    if (wasReady && nowMs - stream.startedMs >= PEER_REDIAL_MS_MAX) {
+      this.#redialsAtOnce = PEER_REDIALS_AT_ONCE;
+      this.backoff.reset();
+    }
+    if (reason === "refused" && sameAddress(stream.target, this.#provenAddress)) this.refused = true;
+    if (reason === "ended" && this.#redialsAtOnce > 0) {
+      this.#redialsAtOnce -= 1;
+      return true;
+    }
+    if (!wasReady) this.#rotate();
+    this.backoff.failed(nowMs);
+    return false;
+  }
+
+  /**
+   * Call when the peer has restarted, possibly at a new address. Returns the stale streams, which the caller must
+   * close.
+   */
+  follow(info: NodeInfo): PeerStream[] {
+    const address = peerAddress(info);
+    this.prefer(address);
+    this.#redialsAtOnce = PEER_REDIALS_AT_ONCE;
+    const stale: PeerStream[] = [];
+    for (const stream of [this.outgoing, this.incoming]) {
+      if (stream === undefined) continue;
+      const { peer, target } = stream;
+      const fits =
+        peer === undefined
+          ? sameAddress(target, address)
+          : peer.bootCounter === info.bootCounter && peer.directory === info.directory;
+      if (!fits) stale.push(stream);
+    }
+    return stale;
+  }
+
+  /** Reports state changes since the last call to the handler. Must be called after every change to the streams. */
+  report(handler: PeerLinksHandler): void {
+    if (this.usable !== this.up) {
+      this.up = !this.up;
+      if (this.up) {
+        this.#mayBeGone = true;
+        this.refused = false;
+        handler.onUp(this.node);
+      } else {
+        handler.onDown(this.node, false);
+      }
+    }
+    if (this.#mayBeGone && this.refused && !this.ready && this.incoming === undefined) {
+      this.#mayBeGone = false;
+      handler.onDown(this.node, true);
+    }
+  }
+
+  prefer(address: PeerAddress): void {
+    // A bootstrap plan may not know a node's address yet.
+    if (address.host === "" || address.port === 0) return;
+    this.#addresses = [address, ...this.#addresses.filter((other) => !sameAddress(other, address))].slice(0, 2);
+  }
+
+  alsoTry(address: PeerAddress): void {
+    const [first] = this.#addresses;
+    if (first === undefined || sameAddress(first, address)) this.#addresses = [address];
+    else this.#addresses = [first, address];
+  }
+
+  /** Moves the first address, which failed, to the end of the list. */
+  #rotate(): void {
+    const first = this.#addresses.shift();
+    if (first !== undefined) this.#addresses.push(first);
+  }
+}
+
+export function peerAddress(info: NodeInfo): PeerAddress {
+  return { host: info.addresses.host, port: info.addresses.peerPort };
+}
+
+function sameAddress(left: PeerAddress | undefined, right: PeerAddress | undefined): boolean {
+  return left?.host === right?.host && left?.port === right?.port;
+}

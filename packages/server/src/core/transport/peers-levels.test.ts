@@ -1,0 +1,80 @@
+import { expect, test } from "vitest";
+import { LEVEL_1, LEVEL_NEWEST } from "../base/index.ts";
+import { NEW_MARKS } from "../replication/cluster/index.ts";
+import type { TestNode } from "./testing/cluster.ts";
+import { expectAllUp, startAll, three } from "./testing/three.ts";
+
+/** Finishes the upgrade on this node. */
+const FINISHED = { marked: LEVEL_NEWEST, least: LEVEL_NEWEST, without: [] };
+
+/** Restarts the node with a version that supports levels up to `newest`. */
+function restart(node: TestNode, all: readonly TestNode[], newest: number): void {
+  if (node.peers !== undefined) node.kill();
+  node.newest = newest;
+  node.start(all.map((each) => each.planned()));
+}
+
+test("until the upgrade is finished, nodes of all versions are accepted, even by marked directories", () => {
+  const { cluster, a, b, c, all } = three();
+  a.newest = LEVEL_1;
+  b.marks = NEW_MARKS;
+  startAll(all);
+  cluster.pass(1_000);
+  expectAllUp(all);
+  for (const node of [a, c]) expect(node.marks.marked).toBe(LEVEL_1);
+});
+
+test("after the upgrade, an old node shuts down with advice; once upgraded, it marks its directory and is accepted", () => {
+  const { cluster, a, b, c, all } = three();
+  startAll(all);
+  cluster.pass(1_000);
+  c.kill();
+  for (const node of [a, b]) {
+    node.kill();
+    node.marks = FINISHED;
+    restart(node, all, LEVEL_NEWEST);
+  }
+  restart(c, all, LEVEL_1);
+  cluster.pass(1_000);
+  expect(c.events.at(-1)).toBe("refused SHERD_DATA_OLDER_COPY");
+  expect(c.refusal).toMatch(
+    /^Refused by [ab]: the cluster was upgraded to level 3, and node c .* start the version that the other nodes run/,
+  );
+  expect(a.events.filter((event) => event === "up c")).toHaveLength(1);
+
+  let marksAtUp: unknown;
+  restart(c, all, LEVEL_NEWEST);
+  c.onMessage = () => {
+    marksAtUp ??= c.marks;
+  };
+  for (let at = 0; at < 20; at += 1) {
+    a.send(c, new Uint8Array([1]));
+    a.flush();
+    cluster.pass(50);
+  }
+  expectAllUp(all);
+  expect(marksAtUp).toEqual(FINISHED);
+});
+
+test("a connected node of an older version is refused when the upgrade is finished without it", () => {
+  const { cluster, a, b, c, all } = three();
+  c.newest = LEVEL_1;
+  startAll(all);
+  cluster.pass(1_000);
+  expectAllUp(all);
+  a.levels?.raise(LEVEL_NEWEST, []);
+  cluster.pass(200);
+  expect(c.events.at(-1)).toBe("refused SHERD_DATA_OLDER_COPY");
+  expect(a.isUp(b)).toBe(true);
+});
+
+test("a node whose peers are of a later version learns from them that it is too old", () => {
+  const { cluster, a, b, all } = three();
+  a.newest = LEVEL_NEWEST + 1;
+  a.marks = { marked: a.newest, least: a.newest, without: [] };
+  startAll(all);
+  cluster.pass(1_000);
+  expect(b.events.at(-1)).toBe("refused SHERD_LEVEL_TOO_LOW");
+  expect(b.refusal).toMatch(/node b runs a version of sherd that supports only format level 3/);
+  expect(b.marks.marked).toBe(LEVEL_1);
+});

@@ -1,0 +1,497 @@
+import { assert, type ErrorCode, NODES_MAX, type NodeId, RateLimitedLog, SherdError, TICK_MS } from "../base/index.ts";
+import type { CloseReason, Connection, ConnectionHandler, Env, Network } from "../env/index.ts";
+import type { JoinRequest, NodeInfo } from "../replication/cluster/index.ts";
+import { ClusterIdCheck } from "./cluster-id-check.ts";
+import { FATAL_REFUSALS, type Hello, type Refusal } from "./codec.ts";
+import { newCounts } from "./counts.ts";
+import { lengthOf } from "./frames.ts";
+import { HandshakeValidator } from "./handshake-validation.ts";
+import { Link, peerAddress } from "./link.ts";
+import { type Learned, PeerRegistry } from "./peer-registry.ts";
+import { Seeds } from "./seeds.ts";
+import { type PeerAddress, PeerStream, type StreamOwner } from "./stream.ts";
+import type { NodeAddressBook, PeerIdentity, Peers, PeersDisk, PeersHandler, PeersMap, PeersOptions } from "./types.ts";
+
+/** Maximum number of accepted connections that have not completed their handshake. Further connections are closed. */
+export const PEER_HANDSHAKES_MAX = 256;
+
+/**
+ * Connects this node to all other nodes and reconnects when links break.
+ *
+ * Throws SHERD_PEERS_DAMAGED, SHERD_DATA_FORMAT or SHERD_DATA_OTHER_CLUSTER for a bad `peers` file, and
+ * SHERD_CONFIG_INVALID for a bad seed.
+ */
+export function openPeers(
+  env: Env,
+  network: Network,
+  disk: PeersDisk,
+  options: PeersOptions,
+  handler: PeersHandler,
+): Peers {
+  return new PeerNetwork(env, network, disk, options, handler);
+}
+
+class PeerNetwork implements Peers, StreamOwner {
+  readonly #env: Env;
+  readonly #network: Network;
+  readonly #handler: PeersHandler;
+  readonly #self: PeerIdentity;
+  readonly #selfInfo: Hello["sender"];
+  readonly #clusterIds: ClusterIdCheck;
+  readonly #validator: HandshakeValidator;
+  readonly #registry: PeerRegistry;
+  readonly #seeds: Seeds;
+  #members: ReadonlySet<NodeId> = new Set();
+  readonly #links = new Map<NodeId, Link>();
+  /** All open streams: connecting, handshaking, or part of a link. */
+  readonly #streams = new Set<PeerStream>();
+  /** Links with messages for the next flush. */
+  #dirty: Link[] = [];
+  /** Time counted in ticks, so a stall of this process does not make peers look silent. */
+  #nowMs = 0;
+  #closed = false;
+  readonly #complaints: RateLimitedLog;
+  readonly #count = newCounts();
+
+  constructor(env: Env, network: Network, disk: PeersDisk, options: PeersOptions, handler: PeersHandler) {
+    this.#env = env;
+    this.#network = network;
+    this.#handler = handler;
+    const { self } = options;
+    this.#self = self;
+    const { nodeId: id, name, addresses, bootCounter, directoryId: directory } = self;
+    this.#selfInfo = { id, name, addresses, bootCounter, directory };
+    this.#registry = new PeerRegistry(env, disk, self, (node) => this.#members.has(node) || this.#links.has(node));
+    this.#seeds = new Seeds(env, options.seeds);
+    this.#complaints = new RateLimitedLog(env);
+    this.#clusterIds = new ClusterIdCheck(options.map);
+    this.#validator = new HandshakeValidator(
+      this.#clusterIds,
+      this.#registry,
+      options.levels,
+      () => handler.isBootstrapped?.() ?? false,
+    );
+    this.#setMembers(options.map);
+    this.#registry.save();
+    network.listen((connection) => this.#accept(connection));
+    this.#dialMissing();
+  }
+
+  // --- the `Peers` interface
+
+  sendParts(to: NodeId, parts: readonly Uint8Array[]): void {
+    this.send(to, parts);
+  }
+
+  send(to: NodeId, message: Uint8Array | readonly Uint8Array[], queuedBytesMax?: number, lasts?: boolean): void {
+    assert(to !== this.#self.nodeId, "a node sends nothing to itself over the network");
+    const link = this.#links.get(to);
+    if (link?.carrier === undefined) {
+      this.#count.peerMessagesDropped += 1;
+      return;
+    }
+    if (!link.queue.push(message, queuedBytesMax, lasts)) {
+      this.#count.peerMessagesDropped += 1;
+      link.droppedMessages += 1;
+      return;
+    }
+    this.#count.peerMessagesSent += 1;
+    this.#count.peerBytesSent += lengthOf(message);
+    if (link.dirty) return;
+    link.dirty = true;
+    this.#dirty.push(link);
+  }
+
+  queuedBytes(to: NodeId): number {
+    return this.#links.get(to)?.queue.bytes ?? 0;
+  }
+
+  flush(): void {
+    for (const link of this.#dirty) {
+      link.dirty = false;
+      this.#pump(link);
+    }
+    if (this.#dirty.length > 0) this.#dirty = [];
+  }
+
+  isUp(node: NodeId): boolean {
+    return this.#links.get(node)?.up ?? false;
+  }
+
+  known(): NodeAddressBook {
+    return this.#registry.nodes;
+  }
+
+  numbers(): Readonly<Record<string, number>> {
+    let queued = 0;
+    let up = 0;
+    for (const link of this.#links.values()) {
+      queued += link.queue.bytes;
+      if (link.up) up += 1;
+    }
+    return { ...this.#count, peerQueuedBytes: queued, peersUp: up };
+  }
+
+  update(map: PeersMap): void {
+    if (this.#closed) return;
+    this.#clusterIds.update(map);
+    this.#setMembers(map);
+    this.#dialMissing();
+  }
+
+  close(): void {
+    if (this.#closed) return;
+    this.#closed = true;
+    for (const stream of this.#streams) stream.close();
+    this.#streams.clear();
+    this.#links.clear();
+    this.#dirty = [];
+    this.#registry.save();
+  }
+
+  tick(passed: number): void {
+    if (this.#closed) return;
+    this.#nowMs += passed * TICK_MS;
+    for (const stream of this.#streams) this.#checkStream(stream);
+    for (const link of this.#links.values()) this.#tickLink(link);
+    this.#dialMissing();
+    this.#registry.save();
+  }
+
+  // --- timers
+
+  #checkStream(stream: PeerStream): void {
+    if (stream.peer !== undefined && this.#refuseNow(stream, stream.peer)) return;
+    const why = stream.overdue(this.#nowMs);
+    if (why === undefined) return;
+    if (why === "silent") {
+      this.#env.log("warn", "a peer was silent for too long; the connection is closed", {
+        peer: stream.peer?.name,
+        remote: stream.remote,
+      });
+    }
+    this.#drop(stream, "failed");
+  }
+
+  #tickLink(link: Link): void {
+    link.logDropped(this.#complaints, this.#nowMs, this.#registry.get(link.node)?.name);
+    link.sendGossipAndPing(this.#registry, this.#nowMs);
+    if (link.outgoing === undefined && !this.#wanted(link)) this.#links.delete(link.node);
+  }
+
+  // --- dialing
+
+  /** A link is kept to every member, and to any other node that is connected to this one and expects replies. */
+  #wanted(link: Link): boolean {
+    return this.#isMember(link.node) || link.incoming !== undefined;
+  }
+
+  /** A node that has no cluster map yet treats every known node as a member. */
+  #isMember(node: NodeId): boolean {
+    return this.#members.has(node) || (this.#members.size === 0 && this.#registry.nodes.has(node));
+  }
+
+  #dialMissing(): void {
+    if (this.#closed) return;
+    if (this.#members.size === 0) for (const node of this.#registry.nodes.keys()) this.#link(node);
+    let missing = this.#members.size === 0;
+    for (const link of this.#links.values()) {
+      if (link.ready) continue;
+      missing = true;
+      if (link.outgoing === undefined && this.#nowMs >= link.backoff.atMs) this.#dial(link);
+    }
+    if (!missing) return;
+    this.#seeds.dialDue(this.#nowMs, (address) => this.#dialStream(address, undefined));
+  }
+
+  #dial(link: Link): void {
+    const { address } = link;
+    if (address === undefined || link.outgoing !== undefined || !this.#wanted(link)) return;
+    link.outgoing = this.#dialStream(address, link.node);
+  }
+
+  #dialStream(address: PeerAddress, expected: NodeId | undefined): PeerStream {
+    const { host, port } = address;
+    const stream = new PeerStream(this.#env, this, this.#nowMs, { host, port, expected });
+    this.#streams.add(stream);
+    this.#count.peerDials += 1;
+    stream.attach(this.#network.dial(host, port, stream));
+    return stream;
+  }
+
+  /** Closes a stream and handles that like a close by the peer. */
+  #drop(stream: PeerStream, reason: CloseReason): void {
+    if (!this.#streams.has(stream)) return;
+    stream.close();
+    this.onEnd(stream, reason);
+  }
+
+  // --- links
+
+  #link(node: NodeId): Link {
+    let link = this.#links.get(node);
+    if (link === undefined) {
+      link = new Link(this.#env, this.#self.nodeId, node);
+      const info = this.#registry.get(node);
+      if (info !== undefined) link.prefer(peerAddress(info));
+      this.#links.set(node, link);
+    }
+    return link;
+  }
+
+  #pump(link: Link): void {
+    const { carrier } = link;
+    if (carrier !== undefined && !carrier.blocked) link.queue.pump(carrier);
+  }
+
+  // --- stream events
+
+  #accept(connection: Connection): ConnectionHandler {
+    const stream = new PeerStream(this.#env, this, this.#nowMs, undefined);
+    stream.attach(connection);
+    let greeting = 0;
+    for (const other of this.#streams) if (other.target === undefined && other.peer === undefined) greeting += 1;
+    if (this.#closed || greeting >= PEER_HANDSHAKES_MAX) stream.close();
+    else this.#streams.add(stream);
+    return stream;
+  }
+
+  onOpen(stream: PeerStream): void {
+    stream.startedMs = this.#nowMs;
+    this.#sendHello(stream, stream.target?.expected);
+  }
+
+  #sendHello(stream: PeerStream, expected: NodeId | undefined): void {
+    const cluster = this.#clusterIds.idToSend(stream);
+    stream.gossipedVersion = this.#registry.version;
+    const gossip = [...this.#registry.nodes.values()];
+    stream.sendHello({ cluster, expected, sender: this.#selfInfo, gossip, levels: this.#validator.advertisedLevels });
+  }
+
+  onHello(stream: PeerStream, hello: Hello): void {
+    const { sender } = hello;
+    if (this.#registry.isSelf(sender)) return this.#metSelf(stream);
+    const result = this.#validator.validate(stream, hello, this.#isMember(sender.id), this.#members.size + 1);
+    if (result.kind === "refuse") return this.#refuse(stream, result.code, result.detail);
+    if (result.kind === "end") return this.#shutDown(result.code, result.detail);
+    if (result.kind === "hear") return this.#replyWithoutAccepting(stream, sender, result.why);
+    this.#learned(this.#registry.recordHandshake(sender), sender);
+    for (const node of hello.gossip) this.#learn(node);
+    if (stream.closed) return;
+    if (stream.target === undefined) this.#admit(stream, hello);
+    else if (stream.target.expected === sender.id) this.#arrived(stream, sender);
+    else this.#arrivedElsewhere(stream, stream.target, sender);
+  }
+
+  /**
+   * A seed or a stale address led back to this node. The accepting end replies with a hello, and the dialing end closes
+   * the stream.
+   */
+  #metSelf(stream: PeerStream): void {
+    if (stream.target === undefined) {
+      this.#sendHello(stream, undefined);
+      return;
+    }
+    this.#seeds.wasSelf(stream);
+    this.#drop(stream, "failed");
+  }
+
+  #refuse(stream: PeerStream, code: ErrorCode, detail: string): void {
+    this.#count.peerRefusals += 1;
+    this.#logError(code, stream, detail);
+    stream.sendRefusal({
+      code,
+      cluster: this.#clusterIds.idToReplyWith(stream.heard),
+      node: this.#self.nodeId,
+      detail,
+    });
+    this.#drop(stream, "failed");
+  }
+
+  /** Refuses a connected peer that has since become too old or was removed. Returns true if the peer was refused. */
+  #refuseNow(stream: PeerStream, node: NodeInfo): boolean {
+    const why = this.#validator.objection(stream, node);
+    if (why !== undefined) this.#refuse(stream, why.code, why.detail);
+    return why !== undefined;
+  }
+
+  /** Sends this node's hello without accepting the sender. The sender validates the hello and closes the stream. */
+  #replyWithoutAccepting(stream: PeerStream, { id, name }: NodeInfo, why: string): void {
+    const fields = { node: name, remote: stream.remote };
+    this.#complaints.log(this.#nowMs, "warn", `apart ${id}`, `a node is not accepted as a peer: ${why}`, fields);
+    if (stream.target === undefined) this.#sendHello(stream, id);
+    else this.#drop(stream, "failed");
+  }
+
+  /** Completes the handshake of an incoming stream whose hello was valid. */
+  #admit(stream: PeerStream, hello: Hello): void {
+    const { sender } = hello;
+    this.#sendHello(stream, sender.id);
+    // The dialer wanted another node, or was probing a seed. It has this node's hello now, and closes the stream.
+    if (hello.expected !== this.#self.nodeId) return;
+    const link = this.#link(sender.id);
+    const before = link.incoming;
+    if (before !== undefined) this.#drop(before, "ended");
+    stream.accept(sender);
+    link.incoming = stream;
+    link.refused = false;
+    link.backoff.reset();
+    this.#dial(link);
+    link.report(this.#handler);
+  }
+
+  /** Completes the handshake of an outgoing stream that reached the expected node. */
+  #arrived(stream: PeerStream, sender: NodeInfo): void {
+    const link = this.#link(sender.id);
+    this.#clusterIds.reached(stream.target as PeerAddress);
+    assert(link.outgoing === stream, "a link has one outgoing stream");
+    stream.accept(sender);
+    link.arrived(stream.target as PeerAddress, this.#nowMs);
+    link.report(this.#handler);
+  }
+
+  /**
+   * A seed replied, or the address now belongs to another node. The sender's own addresses were recorded from its
+   * hello.
+   */
+  #arrivedElsewhere(stream: PeerStream, target: PeerAddress, sender: NodeInfo): void {
+    if (this.#isMember(sender.id)) {
+      const link = this.#link(sender.id);
+      if (!link.ready) {
+        link.alsoTry(target);
+        link.backoff.reset();
+        this.#dial(link);
+      }
+    }
+    this.#seeds.answered(stream, this.#nowMs);
+    this.#drop(stream, "failed");
+  }
+
+  onJoinRequest(stream: PeerStream, joinRequest: JoinRequest): void {
+    this.#handler.onJoinRequest?.(joinRequest, (verdict) => {
+      if (stream.closed) return;
+      stream.sendJoinReply(verdict);
+      this.#drop(stream, "failed");
+    });
+  }
+
+  /** A join reply is unexpected here: this node is already a member and sends no join requests. */
+  onJoinReply(stream: PeerStream): void {
+    this.#drop(stream, "failed");
+  }
+
+  onRefusal(stream: PeerStream, refusal: Refusal): void {
+    const { code, cluster, node } = refusal;
+    const again = this.#clusterIds.retryWithOriginalId(refusal, stream);
+    if (again === undefined) this.#logError(code, stream, refusal.detail);
+    this.#drop(stream, "failed");
+    // Only seeds are redialed here. A link redials by itself.
+    if (again !== undefined && again.expected === undefined) this.#dialStream(again, undefined);
+    if (cluster !== (stream.sentClusterId ?? this.#clusterIds.idToReplyWith(undefined))) return;
+    const who = this.#registry.get(node)?.name ?? node;
+    if (FATAL_REFUSALS.has(code)) this.#shutDown(code, `Refused by ${who}: ${refusal.detail}`);
+  }
+
+  onGossip(_stream: PeerStream, nodes: readonly NodeInfo[]): void {
+    for (const node of nodes) this.#learn(node);
+  }
+
+  onMessage(stream: PeerStream, message: Uint8Array): void {
+    this.#count.peerMessagesReceived += 1;
+    this.#count.peerBytesReceived += message.length;
+    this.#handler.onMessage((stream.peer as NodeInfo).id, message);
+  }
+
+  onDrain(stream: PeerStream): void {
+    const link = stream.peer === undefined ? undefined : this.#links.get(stream.peer.id);
+    if (link?.carrier !== stream) return;
+    link.queue.drained();
+    this.#pump(link);
+  }
+
+  onBroken(stream: PeerStream, code: ErrorCode, detail: string): void {
+    this.#count.peerBrokenStreams += 1;
+    this.#logError(code, stream, detail);
+    this.#drop(stream, "failed");
+  }
+
+  onEnd(stream: PeerStream, reason: CloseReason): void {
+    if (!this.#streams.delete(stream)) return;
+    const { target } = stream;
+    if (target === undefined) {
+      const link = stream.peer === undefined ? undefined : this.#links.get(stream.peer.id);
+      if (link?.incoming !== stream) return;
+      link.remove(stream);
+      link.report(this.#handler);
+    } else if (target.expected === undefined) {
+      this.#seeds.failed(stream, this.#nowMs);
+    } else {
+      const link = this.#links.get(target.expected);
+      if (link?.outgoing !== stream) return;
+      if (link.outgoingEnded(reason, this.#nowMs)) this.#dial(link);
+      link.report(this.#handler);
+    }
+  }
+
+  // --- membership and gossip
+
+  #setMembers({ nodes }: PeersMap): void {
+    assert(nodes.size <= NODES_MAX, "a cluster has a bounded number of nodes");
+    const others = [...nodes.values()].filter((member) => member.id !== this.#self.nodeId);
+    this.#members = new Set(others.map((member) => member.id));
+    for (const member of others) {
+      const learned = this.#registry.learnFromMap(member);
+      this.#link(member.id);
+      if (learned === "news") this.#follow(member.id);
+    }
+  }
+
+  #learn(node: NodeInfo): void {
+    if (this.#closed) return;
+    if (node.id !== this.#self.nodeId) {
+      this.#learned(this.#registry.learn(node), node);
+      return;
+    }
+    const verdict = this.#registry.checkSelf([node]);
+    if (verdict !== undefined) this.#shutDown(verdict.code, verdict.detail);
+  }
+
+  #learned(learned: Learned, node: NodeInfo): void {
+    if (learned === "conflict") {
+      const fields = { node: node.id, known: this.#registry.get(node.id)?.directory, heard: node.directory };
+      const what = "peers report different data directories for the same node";
+      this.#complaints.log(this.#nowMs, "error", `conflict ${node.id}`, what, fields);
+    } else if (learned === "news") {
+      this.#follow(node.id);
+      this.#handler.onAddresses?.(this.#registry.get(node.id) as NodeInfo);
+    }
+  }
+
+  /** Handles the restart of a node, possibly at a new address: closes the streams to its earlier start and redials. */
+  #follow(node: NodeId): void {
+    const link = this.#links.get(node);
+    const info = this.#registry.get(node);
+    if (link === undefined || info === undefined) return;
+    for (const stream of link.follow(info)) this.#drop(stream, "failed");
+    link.backoff.reset();
+    this.#dial(link);
+  }
+
+  /**
+   * Closes all connections and tells the handler that this node must shut down, because it may no longer act under its
+   * id.
+   */
+  #shutDown(code: ErrorCode, detail: string): void {
+    if (this.#closed) return;
+    this.close();
+    this.#handler.onRefused(code, detail);
+  }
+
+  // --- rate-limited logging
+
+  #logError(code: ErrorCode, stream: PeerStream, detail: string): void {
+    this.#complaints.log(this.#nowMs, "error", `${code} ${stream.remote}`, new SherdError(code, detail).message, {
+      remote: stream.remote,
+    });
+  }
+}

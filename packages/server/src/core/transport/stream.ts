@@ -1,0 +1,335 @@
+import { assert, ByteWriter, type ClusterId, type ErrorCode, LEVEL_1, type Level, type NodeId } from "../base/index.ts";
+import type { CloseReason, Connection, ConnectionHandler, Env } from "../env/index.ts";
+import type { JoinReply, JoinRequest, NodeInfo } from "../replication/cluster/index.ts";
+import {
+  FRAME_GOSSIP,
+  FRAME_HELLO,
+  FRAME_JOIN_REPLY,
+  FRAME_JOIN_REQUEST,
+  FRAME_MESSAGES,
+  FRAME_PING,
+  FRAME_PONG,
+  FRAME_REFUSE,
+  type Hello,
+  MalformedPeerBytes,
+  PEER_PROTOCOL_VERSION,
+  PING_BODY,
+  PONG_BODY,
+  PREAMBLE_BYTES,
+  type Refusal,
+  readGossip,
+  readHello,
+  readPreamble,
+  readRefusal,
+  writeHello,
+  writeNodes,
+  writePreamble,
+  writeRefusal,
+} from "./codec.ts";
+import { beginFrame, eachMessage, endFrame, FrameReader } from "./frames.ts";
+import { encodeJoinReply, encodeJoinRequest, readJoinReply, readJoinRequest } from "./join-codec.ts";
+import { PEER_FRAME_BYTES_MAX, PEER_SILENCE_MS } from "./limits.ts";
+
+const KIB = 1024;
+
+/**
+ * Maximum frame size before the handshake completes. A hello that lists all nodes with the longest names and hosts
+ * fits.
+ */
+const PEER_HELLO_BYTES_MAX = 256 * KIB;
+const PEER_DIAL_MS = 1_000;
+const PEER_HANDSHAKE_MS = 2_000;
+
+export interface PeerAddress {
+  readonly host: string;
+  readonly port: number;
+}
+
+export interface DialTarget extends PeerAddress {
+  readonly expected: NodeId | undefined;
+}
+
+/** Receives the events of a stream. No method is called after `close`. */
+export interface StreamOwner {
+  /** An outgoing stream has connected. The owner must send a hello or a join request. */
+  onOpen(stream: PeerStream): void;
+  /** Called at most once per stream. The owner calls `accept`, or refuses the peer and closes the stream. */
+  onHello(stream: PeerStream, hello: Hello): void;
+  onRefusal(stream: PeerStream, refusal: Refusal): void;
+  /** An incoming stream sent a join request instead of a hello. The owner sends a join reply or closes the stream. */
+  onJoinRequest(stream: PeerStream, joinRequest: JoinRequest): void;
+  onJoinReply(stream: PeerStream, verdict: JoinReply): void;
+  onGossip(stream: PeerStream, nodes: readonly NodeInfo[]): void;
+  onMessage(stream: PeerStream, message: Uint8Array): void;
+  onDrain(stream: PeerStream): void;
+  /** The peer closed the stream, or the connection could not be established. */
+  onEnd(stream: PeerStream, reason: CloseReason): void;
+  /** The peer sent malformed data or uses another protocol version. The stream is already closed. */
+  onBroken(stream: PeerStream, code: ErrorCode, detail: string): void;
+}
+
+/**
+ * One connection to a peer, in the protocol of docs/formats/peer.md: a preamble and a hello in each direction, then
+ * frames. Both sides send messages. The dialing side also sends gossip and pings, and the accepting side replies to the
+ * pings.
+ *
+ * Malformed input can cause nothing worse than `onBroken`.
+ */
+export class PeerStream implements ConnectionHandler {
+  /** For an outgoing stream, the address and the expected node (none for a seed). Undefined for an incoming stream. */
+  readonly target: DialTarget | undefined;
+  /** The peer's identity, once the handshake has been accepted. */
+  peer: NodeInfo | undefined;
+  /** The cluster ids in the hello that this node sent and in the hello that it received. */
+  sentClusterId: ClusterId | undefined;
+  heard: ClusterId | undefined;
+  /** The highest format level that the peer supports. */
+  newest: Level = LEVEL_1;
+  /** Start of the current timeout, on the owner's clock: when the stream was created, and later when it connected. */
+  startedMs: number;
+  /** True while the connection applies backpressure. Nothing may be written until it drains. */
+  blocked = false;
+  closed = false;
+  /** The version of the peer registry up to which changes were sent to the peer. */
+  gossipedVersion = 0;
+
+  readonly #env: Env;
+  readonly #owner: StreamOwner;
+  readonly #reader: FrameReader;
+  #connection: Connection | undefined;
+  /** The bytes of the peer's preamble received so far. */
+  readonly #preamble = new Uint8Array(PREAMBLE_BYTES);
+  #preambleLength = 0;
+  #preambleSent = false;
+  #helloSeen = false;
+  /** True while an outgoing stream is not yet connected. */
+  #connecting: boolean;
+  #heardMs: number;
+  /** True if the peer has shown activity since the last tick. */
+  #heard = false;
+  /** Whether messages were received, and whether messages were sent, since the last `takeQuiet`. */
+  #receivedMessages = false;
+  #sentMessages = false;
+  readonly #onBody = (body: Uint8Array): boolean => this.#frame(body);
+  readonly #onMessage = (message: Uint8Array): boolean => {
+    this.#owner.onMessage(this, message);
+    return !this.closed;
+  };
+
+  constructor(env: Env, owner: StreamOwner, nowMs: number, target: DialTarget | undefined) {
+    this.#env = env;
+    this.#owner = owner;
+    this.target = target;
+    this.#connecting = target !== undefined;
+    this.startedMs = nowMs;
+    this.#heardMs = nowMs;
+    this.#reader = new FrameReader(env, PEER_HELLO_BYTES_MAX);
+  }
+
+  /** Call right after constructing an outgoing stream, and before an incoming stream receives any data. */
+  attach(connection: Connection): void {
+    this.#connection = connection;
+  }
+
+  #dialed(): boolean {
+    return this.target !== undefined;
+  }
+
+  get remote(): string {
+    return (this.#connection as Connection).remote;
+  }
+
+  /** Completes the handshake with `peer`, and allows frames of full size. */
+  accept(peer: NodeInfo): void {
+    this.peer = peer;
+    this.#reader.bodyBytesMax = PEER_FRAME_BYTES_MAX;
+  }
+
+  close(): void {
+    if (this.closed) return;
+    this.closed = true;
+    this.#connection?.close();
+  }
+
+  /**
+   * Call every tick. Returns "late" if connecting or the handshake timed out, and "silent" if an accepted peer timed
+   * out.
+   */
+  overdue(nowMs: number): "late" | "silent" | undefined {
+    if (this.#heard) this.#heardMs = nowMs;
+    this.#heard = false;
+    if (this.peer !== undefined) return nowMs - this.#heardMs > PEER_SILENCE_MS ? "silent" : undefined;
+    return nowMs - this.startedMs > (this.#connecting ? PEER_DIAL_MS : PEER_HANDSHAKE_MS) ? "late" : undefined;
+  }
+
+  /** Returns true if at least one direction has carried no message since the last call. */
+  takeQuiet(): boolean {
+    const quiet = !this.#receivedMessages || !this.#sentMessages;
+    this.#receivedMessages = false;
+    this.#sentMessages = false;
+    return quiet;
+  }
+
+  // --- writing
+
+  /** Writes a complete frame of messages from the caller's buffer. The result is that of `Connection.write`. */
+  writeFrame(frame: Uint8Array): boolean {
+    this.#sentMessages = true;
+    return this.#write(frame);
+  }
+
+  #write(frame: Uint8Array): boolean {
+    assert(!this.blocked && !this.closed, "a stream is written to only while it can take more");
+    const taken = (this.#connection as Connection).write(frame);
+    this.blocked = !taken;
+    return taken;
+  }
+
+  sendHello(hello: Hello): void {
+    this.sentClusterId = hello.cluster;
+    this.#send((out) => writeHello(out, hello));
+  }
+
+  sendRefusal(refusal: Refusal): void {
+    this.#send((out) => writeRefusal(out, refusal));
+  }
+
+  sendJoinRequest(joinRequest: JoinRequest): void {
+    this.#sendBody(FRAME_JOIN_REQUEST, encodeJoinRequest(joinRequest));
+  }
+
+  sendJoinReply(verdict: JoinReply): void {
+    this.#sendBody(FRAME_JOIN_REPLY, encodeJoinReply(verdict));
+  }
+
+  #sendBody(kind: number, body: Uint8Array): void {
+    this.#send((out) => {
+      out.u8(kind);
+      out.bytes(body);
+    });
+  }
+
+  sendGossip(nodes: readonly NodeInfo[]): void {
+    this.#send((out) => {
+      out.u8(FRAME_GOSSIP);
+      writeNodes(out, nodes);
+    });
+  }
+
+  sendPing(): void {
+    this.#send((out) => out.bytes(PING_BODY));
+  }
+
+  /**
+   * Sends a small, infrequent control frame from a new buffer. The frame is dropped if the connection applies
+   * backpressure.
+   */
+  #send(write: (out: ByteWriter) => void): void {
+    if (this.blocked) return;
+    const out = new ByteWriter();
+    if (!this.#preambleSent) writePreamble(out);
+    this.#preambleSent = true;
+    const start = beginFrame(out);
+    write(out);
+    endFrame(out, start, this.#env);
+    this.#write(out.view());
+  }
+
+  // --- connection events
+
+  onOpen(): void {
+    this.#connecting = false;
+    this.#owner.onOpen(this);
+  }
+
+  onDrain(): void {
+    this.blocked = false;
+    this.#heard = true;
+    this.#owner.onDrain(this);
+  }
+
+  onClose(reason: CloseReason): void {
+    if (this.closed) return;
+    this.closed = true;
+    this.#owner.onEnd(this, reason);
+  }
+
+  onData(bytes: Uint8Array): void {
+    this.#heard = true;
+    let rest = bytes;
+    if (this.#preambleLength < PREAMBLE_BYTES) {
+      const count = Math.min(PREAMBLE_BYTES - this.#preambleLength, bytes.length);
+      this.#preamble.set(bytes.subarray(0, count), this.#preambleLength);
+      this.#preambleLength += count;
+      if (this.#preambleLength < PREAMBLE_BYTES || !this.#checkPreamble()) return;
+      rest = bytes.subarray(count);
+    }
+    try {
+      this.#reader.push(rest, this.#onBody);
+    } catch (error) {
+      // Catch nothing else: an invariant violation while a message is handled must end the process.
+      if (!(error instanceof MalformedPeerBytes)) throw error;
+      this.#break("SHERD_PEER_FRAME", `${error.message}.`);
+    }
+  }
+
+  #checkPreamble(): boolean {
+    const version = readPreamble(this.#preamble);
+    if (version === PEER_PROTOCOL_VERSION) return true;
+    if (version === undefined) {
+      this.#break("SHERD_PEER_FRAME", "it does not speak sherd's peer protocol.");
+    } else {
+      this.#sendPreamble();
+      this.#break("SHERD_PEER_VERSION", `it speaks version ${version}, this node ${PEER_PROTOCOL_VERSION}.`);
+    }
+    return false;
+  }
+
+  /** Sends the preamble to a dialer of another protocol version, so that it can report the mismatch. */
+  #sendPreamble(): void {
+    if (this.#preambleSent) return;
+    const out = new ByteWriter();
+    writePreamble(out);
+    this.#preambleSent = true;
+    this.#write(out.view());
+  }
+
+  #break(code: ErrorCode, detail: string): void {
+    if (this.closed) return;
+    this.close();
+    this.#owner.onBroken(this, code, detail);
+  }
+
+  /** Handles one frame. Returns false if the stream was closed as a result. */
+  #frame(body: Uint8Array): boolean {
+    const kind = body[0] as number;
+    if (kind === FRAME_MESSAGES && this.peer !== undefined) {
+      this.#receivedMessages = true;
+      eachMessage(body, this.#onMessage);
+      return !this.closed;
+    }
+    const rest = body.subarray(1);
+    if (kind === FRAME_HELLO && !this.#helloSeen) {
+      this.#helloSeen = true;
+      const hello = readHello(rest);
+      this.heard = hello.cluster;
+      if (hello.levels !== undefined) this.newest = hello.levels.newest;
+      this.#owner.onHello(this, hello);
+    } else if (kind === FRAME_JOIN_REQUEST && !this.#helloSeen && !this.#dialed()) {
+      this.#helloSeen = true;
+      this.#owner.onJoinRequest(this, readJoinRequest(rest));
+    } else if (kind === FRAME_JOIN_REPLY && this.#dialed() && !this.#helloSeen) {
+      this.#helloSeen = true;
+      this.#owner.onJoinReply(this, readJoinReply(rest));
+    } else if (kind === FRAME_REFUSE) {
+      this.#owner.onRefusal(this, readRefusal(rest));
+    } else if (kind === FRAME_GOSSIP && this.peer !== undefined) {
+      this.#owner.onGossip(this, readGossip(rest));
+    } else if (kind === FRAME_PING && this.peer !== undefined && rest.length === 0) {
+      this.#send((out) => out.bytes(PONG_BODY));
+    } else if (kind !== FRAME_PONG || !this.#dialed() || rest.length > 0) {
+      throw new MalformedPeerBytes(`an unexpected frame of kind ${kind}`);
+    }
+    return !this.closed;
+  }
+}

@@ -1,0 +1,81 @@
+import type { BootCounter, ClusterId, DirectoryId, ErrorCode, NodeId } from "../base/index.ts";
+import type { Disk, PeerLinks, PeerLinksHandler } from "../env/index.ts";
+import type {
+  ClusterMap,
+  DirectoryLevels,
+  JoinReply,
+  JoinRequest,
+  NodeAddresses,
+  NodeInfo,
+} from "../replication/cluster/index.ts";
+
+/** The identity that this node presents to its peers. */
+export interface PeerIdentity {
+  readonly nodeId: NodeId;
+  /** The cluster id stored in the node's data directory. */
+  readonly clusterId: ClusterId;
+  readonly directoryId: DirectoryId;
+  /** Durable, and higher than at any earlier start with this data directory. */
+  readonly bootCounter: BootCounter;
+  readonly name: string;
+  readonly addresses: NodeAddresses;
+}
+
+/**
+ * The part of the cluster map that the transport needs: the members, which may include this node, and the permanently
+ * removed nodes, which are refused and must shut down.
+ */
+export type PeersMap = Pick<ClusterMap, "clusterId" | "nodes" | "membership">;
+
+export interface PeersOptions {
+  readonly self: PeerIdentity;
+  /** The cluster map, or the bootstrap plan. */
+  readonly map: PeersMap;
+  /** Addresses (`host:port`) of peers from which to discover the others. At most `SEEDS_MAX`. */
+  readonly seeds: readonly string[];
+  /** Determines the format level that peers must support. It is raised when a peer requires a higher level. */
+  readonly levels: DirectoryLevels;
+}
+
+/** Access to the data directory, used only for the file `peers`. */
+export type PeersDisk = Pick<Disk, "readFile" | "writeFile">;
+
+export type NodeAddressBook = ReadonlyMap<NodeId, NodeInfo>;
+
+export interface Peers extends PeerLinks {
+  /**
+   * Advances time by `passed` ticks. The caller excludes stalls, so that data sent during a stall is read before any
+   * timeout.
+   */
+  tick(passed: number): void;
+  /** Installs a new cluster map. Its directory ids override those that the nodes presented. */
+  update(map: PeersMap): void;
+  /** A live view of all other nodes ever heard of, with their latest known addresses. */
+  known(): NodeAddressBook;
+  /** Counters since the start, for metrics. */
+  numbers(): Readonly<Record<string, number>>;
+  /** Closes all connections. No events are delivered afterwards. */
+  close(): void;
+}
+
+export interface PeersHandler extends PeerLinksHandler {
+  /** A node was discovered, or has restarted, possibly at a new address. */
+  onAddresses?(info: NodeInfo): void;
+  /**
+   * Returns true once this node has passed the bootstrap barrier. Without this method, the result is taken to be false.
+   */
+  isBootstrapped?(): boolean;
+  /** A node with a new data directory asks to join. The handler calls `answer` once, possibly synchronously. */
+  onJoinRequest?(joinRequest: JoinRequest, answer: (verdict: JoinReply) => void): void;
+  /**
+   * The cluster refuses this node, for one of these reasons:
+   * - SHERD_DATA_EMPTIED: its data directory was wiped.
+   * - SHERD_DATA_OLDER_COPY: it runs on an old copy of its data directory.
+   * - SHERD_LEVEL_TOO_LOW: its version is too old.
+   * - SHERD_NODE_REMOVED: it was removed or replaced.
+   * - SHERD_DATA_OUTLIVED: the cluster was bootstrapped again without it.
+   *
+   * The node must shut down: it could otherwise vote twice under its id, or misread what it receives.
+   */
+  onRefused(code: ErrorCode, detail: string): void;
+}
