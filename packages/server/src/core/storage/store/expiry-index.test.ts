@@ -16,7 +16,7 @@ const ended = (
   world.get<readonly Expiry[]>((done) => world.store?.findExpired(keyspace, "keys", from, untilMs, keysMax, done));
 
 const shown = (expiries: readonly Expiry[]): string[] =>
-  expiries.map(({ key, expiresAtMs: expiresAtMs }) => `${key}@${expiresAtMs}`);
+  expiries.map(({ key, expiresAtMs }) => `${key}@${expiresAtMs}`);
 
 function put(keyspace: Keyspace, at: number, ends: Record<string, number | null>): void {
   for (const [key, expiresAtMs] of Object.entries(ends)) {
@@ -93,10 +93,8 @@ test("each of many hashes with unflushed expired fields is found once, page by p
     found.push(...page);
     from = found.at(-1) as Expiry;
   }
-  expect(new Map(found.map(({ key, expiresAtMs: expiresAtMs }) => [key, expiresAtMs]))).toEqual(ends);
-  expect(found.map(({ expiresAtMs: expiresAtMs }) => expiresAtMs)).toEqual(
-    [...ends.values()].sort((left, right) => left - right),
-  );
+  expect(new Map(found.map(({ key, expiresAtMs }) => [key, expiresAtMs]))).toEqual(ends);
+  expect(found.map(({ expiresAtMs }) => expiresAtMs)).toEqual([...ends.values()].sort((left, right) => left - right));
 });
 
 test("the average expiry is estimated from the keys that have a TTL", () => {

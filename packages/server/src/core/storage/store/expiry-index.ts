@@ -115,7 +115,7 @@ function withChanges(
   let last: Expiry | undefined;
   for (const [key, { slot, expiresAtMs }] of changedFieldExpiries) {
     if (expiresAtMs === 0 || expiresAtMs > (last?.expiresAtMs ?? untilMs)) continue;
-    const expiry = { slot: inDatabase(number, slot), key, expiresAtMs: expiresAtMs };
+    const expiry = { slot: inDatabase(number, slot), key, expiresAtMs };
     if (typeof from === "number" ? expiresAtMs < from : inOrder(from, expiry) >= 0) continue;
     if (last !== undefined && inOrder(last, expiry) < 0) continue;
     first.push(expiry);
@@ -128,7 +128,7 @@ function withChanges(
 
 /** Returns the index key at which to resume after an earlier result. Equal expiries are ordered by database. */
 function keyAfter(
-  { expiresAtMs: expiresAtMs, slot, key }: Expiry,
+  { expiresAtMs, slot, key }: Expiry,
   database: number,
   rowOf: (expiresAtMs: number, slot: number, key: string) => Uint8Array,
 ): Uint8Array {

@@ -38,7 +38,7 @@ describe("flushing", () => {
     const ended = world.get<readonly Expiry[]>((done) =>
       world.store?.findExpired(keyspace, "keys", 0, world.nowMs, 9, done),
     );
-    expect(ended).toMatchObject([{ key: "a", expiresAtMs: expiresAtMs }]);
+    expect(ended).toMatchObject([{ key: "a", expiresAtMs }]);
     // The expired key stays until it is removed, and does not trigger another flush.
     put(keyspace, 2, { b: "2" });
     world.elapse(2 * FLUSH_EXPIRED_AGE_MS);

@@ -69,7 +69,7 @@ export class KeyPages {
 
   #start(request: PageRequest): void {
     const { lifecycle, database, range, done } = request;
-    const { after: after, toSlot, keysMax, withExpiries: withExpiries } = range;
+    const { after, toSlot, keysMax, withExpiries } = range;
     const { id } = database;
     const { corruptionCount } = lifecycle;
     const start = rowKey(id, after.slot, RowClass.primary, after.key ?? "");

@@ -324,7 +324,7 @@ class Run {
         if (next.length < 2) break;
       }
       expect(expiries.map(({ key }) => key).sort()).toEqual(KEYS.filter((key) => model.end(key) > 0).sort());
-      for (const { key, expiresAtMs: expiresAtMs } of expiries) expect(expiresAtMs).toBe(model.end(key));
+      for (const { key, expiresAtMs } of expiries) expect(expiresAtMs).toBe(model.end(key));
       expect(read(this.world, keyspace, ...KEYS)).toEqual(KEYS.map((key) => model.value(key)));
     }
     this.crash();
