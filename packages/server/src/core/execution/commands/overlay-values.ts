@@ -34,6 +34,10 @@ export class OverlayValues implements CollectionPages {
     return this.#find(slot, value)?.pages.get(page) ?? this.#under.values.page(slot, value, page);
   }
 
+  peekPage(slot: Slot, value: number, page: number, bytes: number): Uint8Array | undefined {
+    return this.#find(slot, value)?.pages.get(page) ?? this.#under.values.peekPage(slot, value, page, bytes);
+  }
+
   hasPage(slot: Slot, value: number, page: number): boolean | undefined {
     const changed = this.#find(slot, value)?.pages.get(page);
     return changed === undefined ? this.#under.values.hasPage(slot, value, page) : changed !== null;

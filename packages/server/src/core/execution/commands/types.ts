@@ -74,6 +74,8 @@ export interface RowChange {
 export interface CollectionPages {
   /** Returns undefined if the page is not in memory. The handler must then return `NOT_RESIDENT`. */
   page(slot: Slot, value: number, page: number): Uint8Array | undefined;
+  /** See `PagesAhead.peek`. */
+  peekPage(slot: Slot, value: number, page: number, bytes: number): Uint8Array | undefined;
   /** Whether the page exists. Returns undefined if that is not in memory. The look-up is not charged to the command. */
   hasPage(slot: Slot, value: number, page: number): boolean | undefined;
   /** The value's pages have been overwritten. The caller must return NOT_RESIDENT, and the command fails without effect. */

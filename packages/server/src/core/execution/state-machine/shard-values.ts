@@ -3,6 +3,7 @@ import {
   ByteReader,
   ByteWriter,
   bytesEqual,
+  COMMAND_ROWS_MAX,
   databaseOf,
   inDatabase,
   LEVEL_3,
@@ -40,6 +41,10 @@ export interface PageBudget {
   /** Charges for reading a page. Returns false if the command has exceeded its limits. */
   takePage(name: Uint8Array, bytes: number): boolean;
   missPage(need: RowNeed): void;
+  /** The rows that the command has missed. If there are any, it restarts, and this run's charges are discarded. */
+  readonly missing: readonly RowNeed[];
+  /** How many more bytes of values the command may hold in memory. */
+  valuesLeft: number;
   /** A value names a page that does not exist. The command must end without effect. */
   failOnLostPage(): void;
   readonly level: Level;
@@ -159,6 +164,16 @@ export class ShardValues implements CollectionPages {
     }
     if (bytes !== undefined) this.#recent.add(this.#cacheSlot(slot), value, page, this.#space.lastAddress, bytes);
     return bytes;
+  }
+
+  peekPage(slot: Slot, value: number, page: number, bytes: number): Uint8Array | undefined {
+    const budget = this.#budget;
+    // A run that has missed nothing decides the command's result, so it must not be affected.
+    if (budget.missing.length === 0) return undefined;
+    if (budget.missing.length >= COMMAND_ROWS_MAX || bytes > budget.valuesLeft) return undefined;
+    const found = this.#find(slot, this.#pageName(value, page), false);
+    if (found === undefined) budget.valuesLeft -= bytes;
+    return found ?? undefined;
   }
 
   hasPage(slot: Slot, value: number, page: number): boolean | undefined {

@@ -5,7 +5,12 @@ import { PageMissing, TreeValue } from "./index.ts";
 test("a scan over pages that are not in memory restarts only a few times, not once per leaf or parent", () => {
   const shapes = [{ keyBytes: 0, leafBytes: 256 }];
   const none = new Uint8Array(0);
-  const value = new TreeValue(shapes, undefined, { page: () => undefined, newValue: () => 1 }, slot(0));
+  const value = new TreeValue(
+    shapes,
+    undefined,
+    { peekPage: () => undefined, page: () => undefined, newValue: () => 1 },
+    slot(0),
+  );
   const tree = value.tree(0);
   for (let i = 0; i < 40_000; i += 1) {
     tree.seekAt(i);
@@ -20,7 +25,11 @@ test("a scan over pages that are not in memory restarts only a few times, not on
     missing.add(number);
     return undefined;
   };
-  const store = { page: (_slot: Slot, _value: number, number: number) => page(number), newValue: () => 1 };
+  const store = {
+    peekPage: () => undefined,
+    page: (_slot: Slot, _value: number, number: number) => page(number),
+    newValue: () => 1,
+  };
   const walk = (): number => {
     const found = new TreeValue(shapes, payload, store, slot(0)).tree(0);
     let members = 0;

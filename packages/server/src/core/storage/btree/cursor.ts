@@ -6,8 +6,10 @@ import {
   type EntryShape,
   entriesOf,
   HEAD_BYTES,
+  hasKeyAt,
   inlineTailBytes,
   inlineValue,
+  LONG_TAIL_BYTES,
   levelOf,
   membersBefore,
   overflowBytesOf,
@@ -21,15 +23,17 @@ import {
   valueStart,
 } from "./page.ts";
 import { copyOf } from "./page-allocator.ts";
-
-/** The access to a collection's pages that a cursor needs. */
-export interface Pages {
-  /** True if the page is in memory. Otherwise the page is queued for fetching. */
-  has(number: number): boolean;
-  /** Throws `PageMissing`, which aborts the command, if the page is not in memory. */
-  read(number: number): Uint8Array;
-  missing(): never;
-}
+import {
+  type ElementPart,
+  eachAhead,
+  prefetchLeaves,
+  prefetchOverflow,
+  prefetchOverflowAhead,
+  prefetchRank,
+  prefetchSiblings,
+  type Scan,
+} from "./read-ahead.ts";
+import { PageMissing, type Pages } from "./value-pages.ts";
 
 /**
  * The layout of a tree. It is part of the replicated semantics: replicas must agree on which pages a command touches.
@@ -41,8 +45,6 @@ export interface Shape extends EntryShape {
 
 /** The maximum size of an inner page. */
 export const INNER_BYTES = 4096;
-
-const LEAVES_AHEAD_MIN = 4;
 
 /** A cursor over a B+tree. The `seek` methods position the cursor. A change to the tree invalidates the position. */
 export abstract class Cursor<From extends Pages = Pages> {
@@ -71,6 +73,12 @@ export abstract class Cursor<From extends Pages = Pages> {
   #leaves = 0;
   /** True while `follow` seeks to another leaf, which enables read-ahead. */
   #isAhead = false;
+  /** See `Scan.moves`. */
+  #moves = 0;
+  /** Set once an overflow page has been missed. Later seeks, which only prefetch, then queue their element's, too. */
+  #missedPart: ElementPart | undefined = undefined;
+  /** Set once a merge has missed a page. Later seeks, which only prefetch, then queue their leaf's siblings, too. */
+  protected hasMissedSibling = false;
 
   constructor(pages: From, shape: Shape, rootNumber: number, root: Uint8Array, count: number) {
     this.pages = pages;
@@ -85,6 +93,7 @@ export abstract class Cursor<From extends Pages = Pages> {
     this.root = root;
     this.count = count;
     this.#leaves = 0;
+    this.#missedPart = undefined;
   }
 
   protected pageOf(number: number): Uint8Array {
@@ -124,7 +133,11 @@ export abstract class Cursor<From extends Pages = Pages> {
 
   /** Compares the current element with that of another cursor, whose tree must have the same ordering. */
   compareWith(other: Cursor): number {
-    return this.#compareWith(this.path[this.depth] as Uint8Array, this.at[this.depth] as number, other);
+    try {
+      return this.#compareWith(this.path[this.depth] as Uint8Array, this.at[this.depth] as number, other);
+    } catch (error) {
+      throw this.#afterOverflowMiss(error, "tail");
+    }
   }
 
   #compareWith(page: Uint8Array, entry: number, other: Cursor): number {
@@ -184,7 +197,7 @@ export abstract class Cursor<From extends Pages = Pages> {
       const isLeaf = levelOf(page) === 0;
       if (!isLeaf && !this.found && entry > 0) entry -= 1;
       this.#enter(depth, number, page, entry);
-      if (isLeaf) return this.found;
+      if (isLeaf) return this.#arrive(this.found);
       number = childAt(page, entry);
       if (this.#isAhead && !this.#isResident(number)) this.#readAheadAndAbort(depth, 1);
     }
@@ -196,6 +209,16 @@ export abstract class Cursor<From extends Pages = Pages> {
    * positioned.
    */
   follow(other: Cursor): boolean {
+    try {
+      return this.#follow(other);
+    } catch (error) {
+      if (error instanceof PageMissing)
+        eachAhead(other.#scan(), (leaf, entry) => this.prefetchPath(leaf.subarray(slotAt(leaf, entry)), EMPTY_BYTES));
+      throw error;
+    }
+  }
+
+  #follow(other: Cursor): boolean {
     const leaf = this.path[this.depth];
     const entries = leaf === undefined ? 0 : entriesOf(leaf);
     if (leaf === undefined || entries === 0 || this.#compareWith(leaf, entries - 1, other) < 0) {
@@ -221,7 +244,7 @@ export abstract class Cursor<From extends Pages = Pages> {
     let entry = 0;
     while (entry < entries && !this.#hasTail(root, entry, tail)) entry += 1;
     this.#enter(0, this.rootNumber, root, entry);
-    return entry < entries;
+    return this.#arrive(entry < entries);
   }
 
   /** Compares from the last byte, because elements often share a prefix. */
@@ -243,7 +266,7 @@ export abstract class Cursor<From extends Pages = Pages> {
       const page = this.pageOf(number);
       if (levelOf(page) === 0) {
         this.#enter(depth, number, page, left);
-        return left < entriesOf(page);
+        return this.#arrive(left < entriesOf(page));
       }
       // Scan from the nearer end, because lists and streams are read at both ends.
       let entry = 0;
@@ -262,6 +285,55 @@ export abstract class Cursor<From extends Pages = Pages> {
       this.#enter(depth, number, page, entry);
       number = childAt(page, entry);
     }
+  }
+
+  /** Ends a seek, and returns `exists`. */
+  #arrive(exists: boolean): boolean {
+    this.#moves = 0;
+    if (this.hasMissedSibling && this.depth > 0)
+      prefetchSiblings(this.pages, this.path[this.depth - 1] as Uint8Array, this.at[this.depth - 1] as number);
+    if (this.#missedPart !== undefined && exists)
+      prefetchOverflow(
+        this.pages,
+        this.path[this.depth] as Uint8Array,
+        this.at[this.depth] as number,
+        this.#missedPart,
+      );
+    return exists;
+  }
+
+  /** For a command that is aborting: queues the first missing page that a `seek` would need. The cursor does not move. */
+  prefetchPath(key: Uint8Array, tail: Uint8Array): void {
+    // A comparison with a tail of this length never reads an overflow page.
+    const start = tail.subarray(0, LONG_TAIL_BYTES);
+    for (let page: Uint8Array | undefined = this.root; page !== undefined && entriesOf(page) > 0; ) {
+      const entry = this.lower(page, key, start);
+      if (levelOf(page) > 0) {
+        const child: number = this.found || entry === 0 ? entry : entry - 1;
+        if (this.hasMissedSibling && levelOf(page) === 1) prefetchSiblings(this.pages, page, child);
+        page = this.pages.peek(childAt(page, child), 0);
+        continue;
+      }
+      if (entry < entriesOf(page) && hasKeyAt(page, entry, key)) prefetchOverflow(this.pages, page, entry, "tail");
+      return;
+    }
+  }
+
+  /** Like `prefetchPath`, for `seekAt`. */
+  prefetchAt(index: number): void {
+    prefetchRank(this.pages, this.root, index, this.#missedPart);
+  }
+
+  /** Reads ahead if the error is a miss of the current element's overflow page. Returns the error. */
+  #afterOverflowMiss(error: unknown, part: ElementPart): unknown {
+    if (!(error instanceof PageMissing)) return error;
+    this.#missedPart = part;
+    prefetchOverflowAhead(this.#scan(), part);
+    return error;
+  }
+
+  #scan(): Scan {
+    return { pages: this.pages, path: this.path, at: this.at, depth: this.depth, moves: this.#moves };
   }
 
   #enter(depth: number, number: number, page: Uint8Array, entry: number): void {
@@ -294,6 +366,7 @@ export abstract class Cursor<From extends Pages = Pages> {
 
   /** Moves to the next element. Returns false if there is none. */
   next(): boolean {
+    this.#moves += 1;
     const entry = (this.at[this.depth] as number) + 1;
     this.at[this.depth] = entry;
     return entry < entriesOf(this.path[this.depth] as Uint8Array) || this.#toLeaf(1);
@@ -309,6 +382,7 @@ export abstract class Cursor<From extends Pages = Pages> {
 
   /** Moves to the previous element. Returns false if there is none. */
   previous(): boolean {
+    this.#moves -= 1;
     const entry = (this.at[this.depth] as number) - 1;
     if (entry < 0) return this.#toLeaf(-1);
     this.at[this.depth] = entry;
@@ -338,35 +412,9 @@ export abstract class Cursor<From extends Pages = Pages> {
     return number === this.rootNumber || this.pages.has(number);
   }
 
-  /**
-   * Handles a missing page during a scan: also queues as many following leaves as the scan has visited, under any
-   * parent, and aborts the command. Restarting the command for each leaf, or for each parent, would take quadratic
-   * time.
-   */
   #readAheadAndAbort(depth: number, step: 1 | -1): never {
-    let left = Math.max(LEAVES_AHEAD_MIN, this.#leaves);
-    for (let above = depth; above >= 0 && left > 0; above -= 1)
-      left = this.#readAheadBelow(this.path[above] as Uint8Array, (this.at[above] as number) + step, step, left);
+    prefetchLeaves(this.pages, { ...this.#scan(), depth }, step, this.#leaves);
     return this.pages.missing();
-  }
-
-  /**
-   * Requests up to `pages` pages below an inner page, starting at entry `from`. Returns how many remain to be
-   * requested.
-   */
-  #readAheadBelow(page: Uint8Array, from: number, step: 1 | -1, pages: number): number {
-    const entries = entriesOf(page);
-    let left = pages;
-    for (let i = from; left > 0 && i >= 0 && i < entries; i += step) {
-      const number = childAt(page, i);
-      const isResident = this.pages.has(number);
-      if (!isResident || levelOf(page) === 1) left -= 1;
-      else {
-        const child = this.pages.read(number);
-        left = this.#readAheadBelow(child, step > 0 ? 0 : entriesOf(child) - 1, step, left);
-      }
-    }
-    return left;
   }
 
   /** The current leaf's element count, its size, and the total size of its overflow pages. */
@@ -409,11 +457,19 @@ export abstract class Cursor<From extends Pages = Pages> {
   }
 
   get tail(): Uint8Array {
-    return tailAt(this.path[this.depth] as Uint8Array, this.at[this.depth] as number, this.pages);
+    try {
+      return tailAt(this.path[this.depth] as Uint8Array, this.at[this.depth] as number, this.pages);
+    } catch (error) {
+      throw this.#afterOverflowMiss(error, "tail");
+    }
   }
 
   get value(): Uint8Array {
-    return valueAt(this.path[this.depth] as Uint8Array, this.at[this.depth] as number, this.pages);
+    try {
+      return valueAt(this.path[this.depth] as Uint8Array, this.at[this.depth] as number, this.pages);
+    } catch (error) {
+      throw this.#afterOverflowMiss(error, "value");
+    }
   }
 
   /** The value, in bytes that stay valid when the page is edited in place. */

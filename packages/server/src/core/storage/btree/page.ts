@@ -18,7 +18,7 @@ export const CHILD_BYTES = 8;
 const LONG = 0x8000;
 const LONG_HEAD_BYTES = 14;
 /** The length of the inline prefix of a long tail. It is nearly always enough to decide a comparison. */
-const LONG_TAIL_BYTES = 64;
+export const LONG_TAIL_BYTES = 64;
 /** An entry larger than the page limit divided by this number gets an overflow page. */
 const OVERFLOW_DIVISOR = 4;
 
@@ -47,6 +47,12 @@ export function bodyAt(page: Uint8Array, entry: number): number {
   if (entry === entries) return page.length;
   const slotBytes = slotBytesOf(page);
   return HEAD_BYTES + entries * slotBytes + u16At(page, HEAD_BYTES + entry * slotBytes + (page[1] as number));
+}
+
+/** True if the entry's key equals the first bytes of `key`. */
+export function hasKeyAt(page: Uint8Array, entry: number, key: Uint8Array): boolean {
+  const slot = slotAt(page, entry);
+  return page.subarray(slot, slot + keyBytesOf(page)).every((byte, at) => byte === key[at]);
 }
 
 /** The total size of an entry's slot and body. */
@@ -292,13 +298,20 @@ export function overflowPageAt(page: Uint8Array, entry: number): number {
 /** Returns the total size of the overflow pages of the page's entries. */
 export function overflowBytesOf(page: Uint8Array): number {
   let bytes = 0;
-  for (let entry = 0, entries = entriesOf(page); entry < entries; entry += 1) {
-    if (overflowPageAt(page, entry) === 0) continue;
-    const body = bodyAt(page, entry);
-    bytes += tailLengthAt(page, body) - inlineTail(page, body).length + valueLengthAt(page, entry);
-  }
+  for (let entry = 0, entries = entriesOf(page); entry < entries; entry += 1) bytes += overflowBytesAt(page, entry);
   return bytes;
 }
+
+/** Returns the size of the entry's overflow page, or 0 if it has none. */
+export function overflowBytesAt(page: Uint8Array, entry: number): number {
+  if (overflowPageAt(page, entry) === 0) return 0;
+  const body = bodyAt(page, entry);
+  return tailLengthAt(page, body) - inlineTail(page, body).length + valueLengthAt(page, entry);
+}
+
+/** True if a part of the entry's tail is in its overflow page. */
+export const hasOverflowTail = (page: Uint8Array, entry: number): boolean =>
+  overflowPageAt(page, entry) !== 0 && tailLengthAt(page, bodyAt(page, entry)) > LONG_TAIL_BYTES;
 
 /** Returns the length of the tail, including any part in the overflow page. */
 export function tailLengthAt(page: Uint8Array, body: number): number {

@@ -16,6 +16,7 @@ import {
 } from "./page.ts";
 import { copyOf } from "./page-allocator.ts";
 import { PageEdit } from "./page-edit.ts";
+import { prefetchSiblings } from "./read-ahead.ts";
 import { removing, shouldMerge, UNDERFULL_DIVISOR } from "./small-edits.ts";
 import { PageMissing, type ValuePages } from "./value-pages.ts";
 
@@ -214,8 +215,14 @@ export abstract class TreeWithRemoval extends Cursor<ValuePages> {
     if (emptied.length === entries) return "nothing";
     this.put(number, emptied.length === 0 ? changed : without(changed, emptied));
     const stay = left.filter((one) => one !== "nothing");
-    for (let entry = stay.length - 2; entry >= 0; entry -= 1) {
-      if (stay[entry] === "little" || stay[entry + 1] === "little") this.#merge(number, entry);
+    try {
+      for (let entry = stay.length - 2; entry >= 0; entry -= 1) {
+        if (stay[entry] === "little" || stay[entry + 1] === "little") this.#merge(number, entry);
+      }
+    } catch (error) {
+      if (error instanceof PageMissing)
+        for (const [entry, one] of left.entries()) if (one === "little") prefetchSiblings(this.pages, page, entry);
+      throw error;
     }
     return this.pageOf(number).length < INNER_BYTES / UNDERFULL_DIVISOR ? "little" : "enough";
   }
@@ -305,13 +312,22 @@ export abstract class TreeWithRemoval extends Cursor<ValuePages> {
     return this.pageOf(number).length < INNER_BYTES / UNDERFULL_DIVISOR;
   }
 
+  #sibling(number: number): Uint8Array {
+    try {
+      return this.pageOf(number);
+    } catch (error) {
+      if (error instanceof PageMissing) this.hasMissedSibling = true;
+      throw error;
+    }
+  }
+
   /** Merges a child with its right sibling if one of them is underfull and both fit comfortably in one page. */
   #merge(number: number, entry: number): void {
     const page = this.pageOf(number);
     if (entry + 1 >= entriesOf(page)) return;
     const [left, right] = [childAt(page, entry), childAt(page, entry + 1)];
-    const first = this.pageOf(left);
-    let second = this.pageOf(right);
+    const first = this.#sibling(left);
+    let second = this.#sibling(right);
     if (!shouldMerge(first.length, second.length, this.limit(first))) return;
     let moved = 0;
     if (levelOf(second) > 0) {

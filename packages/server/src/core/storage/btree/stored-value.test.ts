@@ -18,7 +18,7 @@ const SHAPES = [
   { keyBytes: 0, leafBytes: 256 },
 ];
 
-const NO_PAGES: StoredPages = { page: () => undefined, editPage: () => undefined };
+const NO_PAGES: StoredPages = { peekPage: () => undefined, page: () => undefined, editPage: () => undefined };
 
 const keyOf = (number: number): Uint8Array => Uint8Array.of(number >>> 8, number);
 
@@ -27,7 +27,12 @@ function valueWith(members: number): {
   readonly head: Uint8Array;
   readonly pages: ReadonlyMap<number, Uint8Array | null>;
 } {
-  const value = new TreeValue(SHAPES, undefined, { page: () => undefined, newValue: () => 5 }, SLOT);
+  const value = new TreeValue(
+    SHAPES,
+    undefined,
+    { peekPage: () => undefined, page: () => undefined, newValue: () => 5 },
+    SLOT,
+  );
   const [tree, other] = value.trees as [Tree, Tree];
   for (let at = 0; at < members; at += 1) {
     tree.seekAt(at);
@@ -104,7 +109,11 @@ class Kept {
   }
 
   removeLong(at: number): void {
-    const store = { page: (_: unknown, __: number, number: number) => this.page(number), newValue: () => 5 };
+    const store = {
+      peekPage: () => undefined,
+      page: (_: unknown, __: number, number: number) => this.page(number),
+      newValue: () => 5,
+    };
     const value = new TreeValue(SHAPES, this.head, store, SLOT);
     const tree = value.tree(0);
     tree.seekAt(at);
@@ -119,6 +128,7 @@ class Kept {
   remove(at: number): void {
     const stored = this.#stored;
     const pages: StoredPages = {
+      peekPage: () => undefined,
       page: (_, __, number) => this.page(number),
       editPage: (_, __, edit) => this.edit(edit),
     };

@@ -1,11 +1,11 @@
 import { assert, EMPTY_BYTES, type Slot, u16At, u32At, u64At } from "../../base/index.ts";
-import { Cursor, INNER_BYTES, type Pages, type Shape } from "./cursor.ts";
+import { Cursor, INNER_BYTES, type Shape } from "./cursor.ts";
 import { HeadEdit } from "./head-edit.ts";
 import { childAt, emptyPage, entriesOf } from "./page.ts";
 import { PageEdit } from "./page-edit.ts";
 import { inserting, removing, replacing, shouldMerge, UNDERFULL_DIVISOR } from "./small-edits.ts";
 import { HAS_EXPIRIES, HAS_PAGES, ID_BYTES, rootNumber } from "./tree-value.ts";
-import { missPage } from "./value-pages.ts";
+import { missPage, type Pages } from "./value-pages.ts";
 
 /** Returns the count changes of the pending edit of an inner page, if the page has one. */
 function countsOf(page: number, edits: readonly PageEdit[]): number[] | undefined {
@@ -20,6 +20,8 @@ function countsOf(page: number, edits: readonly PageEdit[]): number[] | undefine
 export interface StoredPages {
   /** Returns undefined, and queues the page for fetching, if the page is not in memory. */
   page(slot: Slot, value: number, page: number): Uint8Array | undefined;
+  /** See `PagesAhead.peek`. */
+  peekPage(slot: Slot, value: number, page: number, bytes: number): Uint8Array | undefined;
   /** Applies an edit to a page that `page` has returned. */
   editPage(slot: Slot, value: number, edit: PageEdit): void;
 }
@@ -241,6 +243,10 @@ export class StoredValue implements Pages {
 
   read(number: number): Uint8Array {
     return this.#pages?.page(this.#slot as Slot, this.#id, number) ?? missPage();
+  }
+
+  peek(number: number, bytes: number): Uint8Array | undefined {
+    return this.#pages?.peekPage(this.#slot as Slot, this.#id, number, bytes);
   }
 
   missing(): never {

@@ -24,6 +24,7 @@ class Stored {
   }
 
   readonly #store: PageStore = {
+    peekPage: () => undefined,
     page: (_slot, _value, number) => this.pages.get(number) as Uint8Array,
     newValue: () => 1,
   };

@@ -2,16 +2,36 @@ import { assert, type Slot } from "../../base/index.ts";
 import { bodyOf, childAt, type EntryShape, entriesOf, levelOf, overflowPageAt } from "./page.ts";
 import type { PageEdit } from "./page-edit.ts";
 
+/** Page access for a command that is aborting. It is never charged, and so cannot change the command's result. */
+export interface PagesAhead {
+  /**
+   * Returns the page if it is in memory, and otherwise queues it for fetching. `bytes` is the size of an overflow page,
+   * or 0 for another page. Does nothing, and returns undefined, unless the command is going to restart.
+   */
+  peek(number: number, bytes: number): Uint8Array | undefined;
+}
+
+/** The access to a collection's pages that a cursor needs. */
+export interface Pages extends PagesAhead {
+  /** True if the page is in memory. Otherwise the page is queued for fetching. */
+  has(number: number): boolean;
+  /** Throws `PageMissing`, which aborts the command, if the page is not in memory. */
+  read(number: number): Uint8Array;
+  missing(): never;
+}
+
 /** The store that holds the pages of all collections. */
 export interface PageStore {
   /** Returns undefined, and queues the page for fetching, if the page is not in memory. */
   page(slot: Slot, value: number, page: number): Uint8Array | undefined;
+  /** See `PagesAhead.peek`. */
+  peekPage(slot: Slot, value: number, page: number, bytes: number): Uint8Array | undefined;
   /** Returns a collection id that has never been used. */
   newValue(): number;
 }
 
 /** The store for temporary collections, which are never saved. */
-export const NO_STORE: PageStore = { page: () => undefined, newValue: () => 0 };
+export const NO_STORE: PageStore = { page: () => undefined, peekPage: () => undefined, newValue: () => 0 };
 
 /**
  * Thrown when a required page is not in memory. The command aborts without effect, and restarts once the page is
@@ -84,6 +104,12 @@ export class ValuePages {
    */
   has(number: number): boolean {
     return this.isOwn(number) || this.#stored(number) !== undefined;
+  }
+
+  /** See `PagesAhead.peek`. Pending edits are not applied. */
+  peek(number: number, bytes: number): Uint8Array | undefined {
+    if (this.isOwn(number)) return this.changes.get(number) ?? undefined;
+    return this.#store.peekPage(this.#slot, this.#id, number, bytes);
   }
 
   #stored(number: number): Uint8Array | undefined {

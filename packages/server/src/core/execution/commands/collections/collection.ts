@@ -260,7 +260,7 @@ export class ReplyItems {
 
 interface Searchable<Cursor> {
   readonly tree: Cursor;
-  prefetch(member: Uint8Array, tree: Cursor): void;
+  prefetch(member: Uint8Array, tree: Cursor, at: number): void;
 }
 
 /**
@@ -271,21 +271,20 @@ export function eachMember<Cursor>(
   value: Searchable<Cursor>,
   members: readonly Uint8Array[],
   step: (member: Uint8Array, at: number) => void,
-  tree: Cursor = value.tree,
 ): void {
   let at = 0;
   try {
     for (; at < members.length; at += 1) step(members[at] as Uint8Array, at);
   } catch (error) {
     if (error instanceof PageMissing)
-      for (at += 1; at < members.length; at += 1) prefetch(value, members[at] as Uint8Array, tree);
+      for (at += 1; at < members.length; at += 1) prefetch(value, members[at] as Uint8Array, at);
     throw error;
   }
 }
 
-function prefetch<Cursor>(value: Searchable<Cursor>, member: Uint8Array, tree: Cursor): void {
+function prefetch<Cursor>(value: Searchable<Cursor>, member: Uint8Array, at: number): void {
   try {
-    value.prefetch(member, tree);
+    value.prefetch(member, value.tree, at);
   } catch (error) {
     if (!(error instanceof PageMissing)) throw error;
   }

@@ -6,7 +6,7 @@ import { type CommandContext, NIL, type Reply } from "../types.ts";
 import { arg, throwSyntaxError } from "./arguments.ts";
 import { ReplyError, ReplyItems } from "./collection.ts";
 import { Hash } from "./hash-value.ts";
-import { eachRandom, parseInteger, RANDOM_MAX } from "./members.ts";
+import { eachDrawn, eachRandom, parseInteger, RANDOM_MAX } from "./members.ts";
 
 type Args = readonly Uint8Array[];
 
@@ -54,14 +54,19 @@ function eachRandomLive(hash: Hash, count: number, visit: () => void): void {
   const given = new Set<number>();
   const isDistinct = count >= 0;
   let left = Math.min(Math.abs(count), RANDOM_MAX);
-  for (let tries = isDistinct && left >= tree.count ? 0 : left * TRIES; left > 0 && tries > 0; tries -= 1) {
-    const index = draw(tree.count);
-    if (isDistinct && given.has(index)) continue;
+  const step = (index: number): void => {
+    if (isDistinct && given.has(index)) return;
     tree.seekAt(index);
-    if (!hash.isLive) continue;
+    if (!hash.isLive) return;
     given.add(index);
     visit();
     left -= 1;
+  };
+  for (let tries = isDistinct && left >= tree.count ? 0 : left * TRIES; left > 0 && tries > 0; ) {
+    // A draw yields at most one field, so all of these draws are needed.
+    const draws = Math.min(left, tries);
+    tries -= draws;
+    eachDrawn(tree, draws, () => draw(tree.count), step);
   }
   if (left === 0) return;
   const live: number[] = [];
@@ -70,12 +75,17 @@ function eachRandomLive(hash: Hash, count: number, visit: () => void): void {
     if (!(isDistinct && given.has(index)) && hash.isLive) live.push(index);
     index += 1;
   }
-  for (; left > 0 && live.length > 0; left -= 1) {
+  if (live.length === 0) return;
+  const drawLive = (): number => {
     const at = draw(live.length);
-    tree.seekAt(live[at] as number);
-    visit();
-    if (!isDistinct) continue;
+    const drawn = live[at] as number;
+    if (!isDistinct) return drawn;
     const last = live.pop() as number;
     if (at < live.length) live[at] = last;
-  }
+    return drawn;
+  };
+  eachDrawn(tree, isDistinct ? Math.min(left, live.length) : left, drawLive, (drawn) => {
+    tree.seekAt(drawn);
+    visit();
+  });
 }

@@ -1,5 +1,5 @@
 import { Glob, latin1, PATTERN_BYTES_MAX } from "../../../base/index.ts";
-import type { Tree } from "../../../storage/btree/index.ts";
+import { PageMissing, type Tree } from "../../../storage/btree/index.ts";
 import { err, NOT_AN_INTEGER } from "../errors.ts";
 import { parseInt64, parseShortInteger } from "../integer-text.ts";
 import { word } from "../keywords.ts";
@@ -140,18 +140,40 @@ function drawIndexes(value: Collection, size: number, wanted: number): Uint32Arr
  */
 export function eachRandom(value: Collection, tree: Tree, count: number, visit: () => void): void {
   if (count < 0) {
-    for (let left = Math.min(-count, RANDOM_MAX); left > 0; left -= 1) {
-      tree.seekAt(Math.floor(value.context.values.random() * tree.count));
+    const draw = (): number => Math.floor(value.context.values.random() * tree.count);
+    return eachDrawn(tree, Math.min(-count, RANDOM_MAX), draw, (index) => {
+      tree.seekAt(index);
       visit();
-    }
-    return;
+    });
   }
+  const indexes = drawIndexes(value, tree.count, count);
   let before: number | undefined;
-  for (const index of drawIndexes(value, tree.count, count)) {
+  const step = (index: number): void => {
     if (before === undefined) tree.seekAt(index);
     else tree.skip(index - before);
     before = index;
     visit();
+  };
+  eachDrawn(tree, indexes.length, (at) => indexes[at] as number, step);
+}
+
+const DRAWS_AHEAD_MIN = 1_024;
+
+/** Runs `step` for `count` indexes from `draw`. After a miss, it queues the pages of the following indexes, too. */
+export function eachDrawn(
+  tree: Tree,
+  count: number,
+  draw: (at: number) => number,
+  step: (index: number) => void,
+): void {
+  let at = 0;
+  try {
+    for (; at < count; at += 1) step(draw(at));
+  } catch (error) {
+    if (!(error instanceof PageMissing)) throw error;
+    const end = Math.min(count, Math.max(DRAWS_AHEAD_MIN, 4 * at));
+    for (at += 1; at < end; at += 1) tree.prefetchAt(draw(at));
+    throw error;
   }
 }
 

@@ -77,8 +77,7 @@ interface AddResult {
 
 function addScores(set: SortedSet, { options, scores, members }: AddOptions): AddResult {
   const done: AddResult = { added: 0, changed: 0, score: undefined };
-  eachMember(
-    set.value,
+  set.changeEach(
     members,
     (member, at) => {
       const before = set.scoreOf(member);
@@ -95,7 +94,7 @@ function addScores(set: SortedSet, { options, scores, members }: AddOptions): Ad
       if (before === undefined) done.added += 1;
       else done.changed += 1;
     },
-    set.byMember ?? set.tree,
+    scores,
   );
   return done;
 }
@@ -154,7 +153,7 @@ function remove(context: CommandContext, slot: Slot, args: Args): Reply {
     set.delete(member, score);
     removed += 1;
   };
-  eachMember(set.value, args.slice(1), step, set.byMember ?? set.tree);
+  set.changeEach(args.slice(1), step);
   if (removed > 0) set.value.save();
   return integer(removed);
 }

@@ -2,7 +2,7 @@ import { EMPTY_BYTES, type Slot } from "../../../base/index.ts";
 import { ElementBatch, NO_STORE, type Tree, TreeValue } from "../../../storage/btree/index.ts";
 import { bulkText } from "../replies.ts";
 import type { CommandContext, Reply } from "../types.ts";
-import { type Collection, findCollection, openCollection } from "./collection.ts";
+import { type Collection, eachMember, findCollection, openCollection } from "./collection.ts";
 import { SCORE_KEY_BYTES, scoreKey, scoreOfKey } from "./score.ts";
 import { eachFrom } from "./sorted-set-ranks.ts";
 import { SORTED_SET } from "./types.ts";
@@ -52,6 +52,19 @@ export class SortedSet {
     const { byMember } = this;
     if (byMember === undefined) return this.tree.seekTail(member) ? scoreOfKey(this.tree.key) : undefined;
     return this.value.seek(member, byMember) ? scoreOfKey(byMember.value) : undefined;
+  }
+
+  /** Like `eachMember`, for a `step` that changes members. It also prefetches their old and new places by score. */
+  changeEach(
+    members: readonly Uint8Array[],
+    step: (member: Uint8Array, at: number) => void,
+    scores?: readonly number[],
+  ): void {
+    const prefetch = (member: Uint8Array, tree: Tree, at: number): void => {
+      if (scores !== undefined) this.tree.prefetchPath(scoreKey(scores[at] as number), member);
+      if (this.value.seek(member, tree) && tree !== this.tree) this.tree.prefetchPath(tree.value, member);
+    };
+    eachMember({ tree: this.byMember ?? this.tree, prefetch }, members, step);
   }
 
   /** Sets a member's score. Call it after `scoreOf`, with that result as `before`. */

@@ -130,7 +130,8 @@ function claim(context: CommandContext, slot: Slot, args: Args): Reply {
       transfer.take(id, pending, deliveredMs, deliveries);
   };
   const prefetch = (id: EntryId): void => {
-    group.pending(id);
+    group.prefetchPending(id, consumer.number);
+    group.prefetchPending(id, group.pending(id)?.consumer);
     stream.seek(id);
   };
   eachWithPrefetch(ids, step, prefetch);
@@ -200,7 +201,11 @@ function autoClaim(context: CommandContext, slot: Slot, args: Args): Reply {
       left -= 1;
     }
   };
-  eachWithPrefetch(scanned, step, ([id]) => stream.seek(id));
+  eachWithPrefetch(scanned, step, ([id, pending]) => {
+    group.prefetchPending(id, consumer.number);
+    group.prefetchPending(id, pending.consumer);
+    stream.seek(id);
+  });
   transfer.end(nowMs);
   return array([idReply(next), array(transfer.items.items), array(deleted.items)]);
 }

@@ -104,7 +104,10 @@ class GroupReader {
       if (!exists || pending === undefined) return;
       group.setPending(id, { ...pending, deliveredMs: this.#nowMs, deliveries: pending.deliveries + 1 }, pending);
     };
-    eachWithPrefetch(ids, step, (id) => stream.seek(id));
+    eachWithPrefetch(ids, step, (id) => {
+      group.prefetchPending(id, undefined);
+      stream.seek(id);
+    });
     return entries;
   }
 }
@@ -146,7 +149,7 @@ function acknowledge(context: CommandContext, slot: Slot, args: Args): Reply {
     acknowledged += 1;
   };
   const ids = args.slice(2).map((text) => parseId(text));
-  eachWithPrefetch(ids, step, (id) => group.pending(id));
+  eachWithPrefetch(ids, step, (id) => group.prefetchPending(id, group.pending(id)?.consumer));
   if (acknowledged > 0) stream.save();
   return integer(acknowledged);
 }

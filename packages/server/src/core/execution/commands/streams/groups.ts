@@ -258,6 +258,12 @@ export class Group {
     return found ? pendingFrom(this.#tree.value) : undefined;
   }
 
+  /** For a command that is aborting: queues the pages of a pending entry, and of its index record for a consumer. */
+  prefetchPending(id: EntryId, consumer: number | undefined): void {
+    this.#tree.prefetchPath(EMPTY_BYTES, inGroup(this.number, Part.pending, undefined, id));
+    if (consumer !== undefined) this.#tree.prefetchPath(EMPTY_BYTES, inGroup(this.number, Part.owned, consumer, id));
+  }
+
   /** Inserts or updates a pending entry. `before` must be its current state, or undefined if it is not pending. */
   setPending(id: EntryId, pending: Pending, before: Pending | undefined): void {
     const tree = this.#tree;

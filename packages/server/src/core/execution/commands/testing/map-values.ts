@@ -22,6 +22,10 @@ export class MapValues implements CollectionPages {
     return bytes;
   }
 
+  peekPage(): undefined {
+    return undefined;
+  }
+
   hasPage(_slot: Slot, value: number, page: number): boolean {
     return this.pages.has(`${value}:${page}`);
   }
