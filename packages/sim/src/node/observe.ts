@@ -92,7 +92,7 @@ function observeRun(name: string, run: Run, watcher: NodeWatcher): Run {
 function watchValues(values: CollectionPages, rows: string[]): CollectionPages {
   return {
     page: (...place) => values.page(...place),
-    peekPage: () => undefined,
+    peekPage: (...place) => values.peekPage(...place),
     hasPage: (...place) => values.hasPage(...place),
     failOnLostPage: (value) => values.failOnLostPage(value),
     putPage(slot, value, page, bytes) {
