@@ -172,7 +172,7 @@ export class ChaosRun {
     await this.#within(Promise.all(this.#loops), CLIENTS_STOP_MS_MAX, () => {
       const open = this.recorder.open.map((operation) => `\n  ${describe(operation)} of ${operation.key}`);
       const what = `${open.length} requests have no reply ${CLIENTS_STOP_MS_MAX} ms after the last was sent:${open.join("")}`;
-      return new Violation("every request is answered", what);
+      return new Violation("every request gets a reply", what);
     });
     return recoveryMs;
   }

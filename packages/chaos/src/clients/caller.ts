@@ -31,7 +31,7 @@ export function classifyError(text: string): AttemptResult {
   const [kind] = text.split(" ") as [string];
   if (kind === "INDETERMINATE") return { outcome: "unknown", why: kind };
   if (REFUSED_KINDS.has(kind)) return { outcome: "refused", why: kind };
-  throw new Violation("known errors only", text);
+  throw new Violation("only expected errors are returned", text);
 }
 
 export function classifyReply(reply: RespValue): AttemptResult {
@@ -44,7 +44,7 @@ export function classifyReply(reply: RespValue): AttemptResult {
 function bulk(reply: RespValue): string | null {
   if (reply === null) return null;
   if (reply instanceof Uint8Array) return new TextDecoder().decode(reply);
-  throw new Violation("replies fit their commands", `a command got the reply ${JSON.stringify(reply)}`);
+  throw new Violation("replies match their commands", `a command got the reply ${JSON.stringify(reply)}`);
 }
 
 export function classifyClientError(error: unknown): AttemptResult {

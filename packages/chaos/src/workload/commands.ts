@@ -23,7 +23,7 @@ export function argsOf(operation: Operation): string[] {
 export function recordReply(recorder: Recorder, operation: Operation, value: Value): void {
   if (fits(recorder, operation, value)) return;
   const what = `${operation.client} #${operation.id} ${operation.kind} ${operation.keys.join(" ")}`;
-  throw new Violation("replies fit their commands", `${what}: ${JSON.stringify(value)}`);
+  throw new Violation("replies match their commands", `${what}: ${JSON.stringify(value)}`);
 }
 
 function fits(recorder: Recorder, operation: Operation, value: Value): boolean {

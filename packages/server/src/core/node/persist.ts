@@ -46,7 +46,7 @@ export class PersistQueue {
 
   push(ready: Ready): void {
     if (this.#replica.transfers.installing) {
-      mark("persist: held behind a snapshot");
+      mark("persist: waits for a snapshot");
       this.#held.push(ready);
     } else if (ready.snapshot !== undefined) this.#install(ready, ready.snapshot);
     else this.#write(ready);

@@ -55,7 +55,7 @@ export class AdmissionControl {
 
   /** Queues work for a time slice. Among clients that have received equal service, cheap work runs first. */
   wait(turn: ScheduledWork, isExpensive: boolean, bytes = 0): void {
-    mark("gate: work waits for its turn");
+    mark("admission: work waits for a time slice");
     this.#queue.add({ turn, isExpensive, bytes, isLong: bytes >= this.limits.longBytes });
     // Needed even during an iteration, whose time slices may already be over.
     this.#deps.env.requestIteration();
@@ -200,7 +200,7 @@ export class AdmissionControl {
     if (this.#flushed || store.memtableBytes < this.limits.memtableBytesMax) return true;
     const beganMs = env.monotonicMs();
     if (!this.foregroundLoad.isActive(beganMs)) return true;
-    mark("gate: writes wait for a flush");
+    mark("admission: writes wait for a flush");
     this.#flushing = true;
     store.flush(() => {
       this.#flushing = false;

@@ -121,7 +121,7 @@ export class ClientSessions {
     this.#clock.follow(logTimeMs);
     for (const session of this.#sessions.values()) {
       if (this.#clock.nowMs - session.usedMs <= this.#limits.idleMs) return;
-      mark("client session: idle one dropped");
+      mark("client session: expired");
       this.#drop(session.id);
     }
   }
@@ -129,7 +129,7 @@ export class ClientSessions {
   open(id: number, base: number): Reply {
     const { sessionsMax } = this.#limits;
     if (this.#sessions.size >= sessionsMax) {
-      mark("client session: no room");
+      mark("client session: limit reached");
       return errorReply(
         "SESSIONLIMIT",
         `the shard has ${sessionsMax} sessions of clients, each used within half an hour; nothing was done`,
@@ -174,7 +174,7 @@ export class ClientSessions {
     this.#acknowledge(session, Math.min(ackedBelow, sequence));
     const stored = session.replies?.get(sequence);
     if (stored !== undefined) {
-      mark("client session: reply given again");
+      mark("client session: stored reply returned");
       return decodeReply(new ByteReader(stored));
     }
     if (sequence < session.ackedBelow) {

@@ -171,7 +171,7 @@ export class RowContext implements CommandContext, PageBudget, SlicedContext {
   outcomeOfAbort(): Reply | typeof NOT_RESIDENT {
     if (this.missing.length > 0 || this.keysNeeded !== undefined) return NOT_RESIDENT;
     if (this.#hasLostPage) return LOST_PAGE;
-    mark("machine: command refused by its limits");
+    mark("state machine: command exceeds its limits");
     if (this.valuesLeft < 0) return VALUES_TOO_LARGE;
     assert(!this.charge(0), "a command whose rows are in memory completes or reaches a limit");
     return TOO_MUCH_WORK;
@@ -473,7 +473,7 @@ export class RowContext implements CommandContext, PageBudget, SlicedContext {
       if (expiresAtMs === undefined) this.#missHead(slot, key);
       if (expiresAtMs === undefined || (expiresAtMs > 0 && !this.#knowsPages(slot, key))) holds = false;
     }
-    if (!holds) mark("machine: what a transaction has seen has left memory");
+    if (!holds) mark("state machine: rows of a transaction were evicted");
     return holds;
   }
 

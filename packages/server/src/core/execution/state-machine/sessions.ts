@@ -117,7 +117,7 @@ export class Sessions {
     }
     if (sequence <= session.last) {
       const stored = session.replies[sequence - firstKept(session)];
-      mark(stored === undefined ? "session: acknowledged command again" : "session: reply given again");
+      mark(stored === undefined ? "session: acknowledged command again" : "session: stored reply returned");
       if (stored !== undefined) return decodeReply(new ByteReader(stored.bytes));
       return refusal(SESSION_ERROR.acknowledged, `command ${sequence} of session ${id} was acknowledged`);
     }
@@ -142,7 +142,7 @@ export class Sessions {
   expire(nowMs: number): void {
     for (const session of this.#sessions.values()) {
       if (nowMs - session.usedMs <= this.#limits.idleMs) return;
-      mark("session: idle one dropped");
+      mark("session: expired");
       this.#drop(session.id);
     }
   }

@@ -159,7 +159,7 @@ export class TransactionSlicer {
     parts.begin(context, this.#scripts);
     const reply = run(context, slot, args);
     if (!parts.isStopped) return reply;
-    mark("machine: others have their turn within a transaction");
+    mark("state machine: transaction yields");
     parts.end(this.#scripts);
     this.#parts = parts;
     return reply;

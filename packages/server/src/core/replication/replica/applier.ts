@@ -143,7 +143,7 @@ export class Applier {
       const { keysNeeded } = this.#machine;
       if (keysNeeded !== undefined) this.#queue.waitForKeys(keysNeeded);
       if (missing.length > 0) this.#queue.wait(missing);
-      else if (keysNeeded === undefined) mark("replica: others have their turn within an entry");
+      else if (keysNeeded === undefined) mark("replica: applying yields within an entry");
       return false;
     } finally {
       // This also runs if the next command cannot be decoded, because the earlier ones have been applied.
@@ -160,7 +160,7 @@ export class Applier {
 
   #batchAt(entry: Entry): Batch | undefined {
     const { own, lost } = this.#proposals.at(entry);
-    if (lost.length > 0) mark("replica: lost batch taken back");
+    if (lost.length > 0) mark("replica: lost batch requeued");
     if (lost.length > 0) this.#node.reroute(this.#replica.group, lost);
     return own;
   }

@@ -114,7 +114,7 @@ export class KeyReads {
   /** An unknown cursor restarts its slot. Keys may then be returned twice, but none is skipped. */
   #placeOf(slot: Slot, number: number): KeyCursor {
     const place = number === 0 ? undefined : this.#places.at(number);
-    if (number !== 0 && place?.slot !== slot) mark("replica: walk over keys begins its slot again");
+    if (number !== 0 && place?.slot !== slot) mark("replica: key scan restarts its slot");
     return place?.slot === slot ? place : { slot, key: undefined };
   }
 

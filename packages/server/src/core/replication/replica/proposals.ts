@@ -166,7 +166,7 @@ export class Proposals {
       this.#applying.answerAll(INDETERMINATE);
     for (const batch of this.#outstanding) {
       if (batch.arrivedMs >= arrivedBeforeMs) break;
-      mark("replica: write unanswered for too long");
+      mark("replica: write timed out");
       batch.answerAll(INDETERMINATE);
     }
   }

@@ -292,7 +292,7 @@ export class ReadServer {
     serving.partsPlace = place;
     if (serving.parts !== undefined) {
       if (!this.#changedSince(serving, since)) return serving.parts;
-      mark("replica: read in parts begins again");
+      mark("replica: sliced read restarts");
     }
     serving.partsBegun += 1;
     // A transaction whose keys keep changing runs in one piece.

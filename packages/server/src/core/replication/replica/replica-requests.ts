@@ -112,7 +112,7 @@ export class ReplicaRequests {
   }
 
   onDropped(ticket: number, reason: DropReason): void {
-    if (reason === DropReason.full) mark("replica: proposal refused for want of room");
+    if (reason === DropReason.full) mark("replica: proposal refused at capacity");
     if (reason === DropReason.full || reason === DropReason.transferring) this.#holdUntilTick = true;
     this.#node.reroute(this.#replica.group, this.proposals.dropped(ticket));
   }

@@ -132,7 +132,7 @@ export class SnapshotReceiver {
     this.#idleTicks += 1;
     if (this.#phase !== "stepped") return this.#idleTicks < SNAPSHOT_STALL_TICKS;
     if (this.#idleTicks < 2) return true;
-    mark("snapshot: not needed after all");
+    mark("snapshot: no longer needed");
     return false;
   }
 

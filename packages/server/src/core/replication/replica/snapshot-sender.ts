@@ -147,7 +147,7 @@ export class SnapshotSender {
     const { group } = this.#replica;
     const chunk = this.snapshot.goOn(chunks);
     this.#node.env.log("info", "a snapshot goes on", { group, peer: this.peer, index: position.index, chunk });
-    mark("snapshot: goes on where it broke off");
+    mark("snapshot: transfer resumed");
     this.#pins.hold(this.peer, toIndex(position.index + 1));
     this.#sent = chunk;
     this.#acknowledged = chunk;

@@ -145,7 +145,7 @@ export class SnapshotTransfers {
     if (this.#receiver?.decided === false) this.stopReceiving();
     const refuses = this.#receiver !== undefined || this.#replica.stopped !== undefined;
     if (refuses || !node.transferLocks.claim("receive", this)) {
-      mark("snapshot: asked while busy");
+      mark("snapshot: requested while busy");
       node.sendTransfer(this.#replica.group, from, encodeTransfer({ type: "refused", id }));
       return;
     }

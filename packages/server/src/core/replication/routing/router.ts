@@ -193,7 +193,7 @@ export class Router {
         refuse(request, lostReply(replica as Replica));
         return true;
       case "wait":
-        if (standing === "unsettled") mark("router: waits for unsettled writes");
+        if (standing === "unsettled") mark("router: waits for writes in doubt");
         return false;
     }
   }

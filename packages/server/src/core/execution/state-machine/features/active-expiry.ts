@@ -194,7 +194,7 @@ export class ActiveExpiry implements LeaderJob, ScheduledWork {
   #remove(batch: Batch, workBytes: number): void {
     const { endings } = batch;
     const isAboutKeys = this.#what === "keys";
-    mark(isAboutKeys ? "replica: keys that have ended are removed" : "replica: members that have ended are removed");
+    mark(isAboutKeys ? "replica: expired keys deleted" : "replica: expired fields deleted");
     const reign = this.#reign;
     let open = endings.length;
     let all = true;

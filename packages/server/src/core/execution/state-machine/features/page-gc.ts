@@ -33,7 +33,7 @@ function pageCollector(values: ShardValues, { store }: JobServices, replica: Job
   return {
     tick() {
       if (inFlight !== undefined || !replica.accepts || !values.hasUnlinkedPages || store.full) return;
-      mark("replica: pages of no value are cleared");
+      mark("replica: unlinked pages collected");
       // The outcome does not matter, because the next tick looks at the queue again.
       const request = new InternalRequest(COLLECT_PAGES, [], () => {
         if (inFlight === request) inFlight = undefined;
