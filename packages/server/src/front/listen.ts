@@ -67,7 +67,7 @@ export function listen(server: Server, what: string, { host, port, onError }: Li
   });
 }
 
-export function listenError(error: NodeJS.ErrnoException, what: string, host: string, port: number): SherdError {
+function listenError(error: NodeJS.ErrnoException, what: string, host: string, port: number): SherdError {
   if (error.code === "EADDRINUSE") {
     return new SherdError("SHERD_ADDRESS_IN_USE", `The ${what} port ${host}:${port} is taken.`, { cause: error });
   }

@@ -35,7 +35,7 @@ function socketFiles(needsDescriptor: boolean, withAddress: LockSockets["withAdd
 }
 
 /** Linux: a path through the directory's descriptor stays short, however long the directory's own path is. */
-export const socketsByDescriptor: LockSockets = socketFiles(true, ({ descriptor }, name, use) =>
+const socketsByDescriptor: LockSockets = socketFiles(true, ({ descriptor }, name, use) =>
   use(`/proc/self/fd/${descriptor}/${name}`),
 );
 

@@ -22,7 +22,7 @@ export class Unordered {
 export type Seen = string | number | null | Failure | readonly Seen[];
 export type Expected = string | number | null | Failure | Unordered | readonly Expected[];
 
-export const isArray = <Item>(reply: unknown): reply is readonly Item[] => Array.isArray(reply);
+const isArray = <Item>(reply: unknown): reply is readonly Item[] => Array.isArray(reply);
 
 export function matches(expected: Expected, seen: Seen): boolean {
   if (expected instanceof Failure) return seen instanceof Failure && seen.kind === expected.kind;

@@ -10,7 +10,7 @@ const MONITOR_LINE_BYTES_MAX: number = 64 * KIB;
  * MONITOR shows about this many bytes of the commands that one script calls, or all scripts of one EXEC. Further
  * commands are only counted.
  */
-export const SCRIPT_CALLS_BYTES_MAX: number = 1024 * KIB;
+const SCRIPT_CALLS_BYTES_MAX: number = 1024 * KIB;
 
 /** The commands that scripts have called, as MONITOR lines without a timestamp. */
 export class ScriptCalls {

@@ -12,7 +12,7 @@ const DAY_MS = 24 * 60 * 60 * 1_000;
 const REPLACE_AFTER_MS_MIN = 10_000;
 const REPLACE_AFTER_MS_MAX = 365 * DAY_MS;
 /** Maximum number of join tokens that are valid at the same time. */
-export const JOIN_TOKENS_MAX = 16;
+const JOIN_TOKENS_MAX = 16;
 
 /** The credentials with which a node asks to join. */
 export interface JoinCredentials {

@@ -67,7 +67,7 @@ export function rowKey(keyspace: KeyspaceId, slot: Slot, rowClass: RowClass, key
 }
 
 /** Writes the prefix and the key into `bytes` at offset `at`. */
-export function fillKey(
+function fillKey(
   bytes: Uint8Array,
   at: number,
   keyspace: KeyspaceId,

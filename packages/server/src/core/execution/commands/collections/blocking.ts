@@ -24,7 +24,7 @@ const SECONDS = /^[+-]?(?:\d+\.?\d*|\.\d+)(?:e[+-]?\d+)?$/i;
 const SECONDS_MAX = 2 ** 32;
 
 /** Parses a timeout in seconds and returns it in milliseconds. 0 means no timeout. */
-export function parseTimeout(text: Uint8Array): number {
+function parseTimeout(text: Uint8Array): number {
   const given = text.length > TIMEOUT_TEXT_BYTES_MAX ? "" : latin1(text);
   const seconds = SECONDS.test(given) ? Number(given) : Number.NaN;
   if (!Number.isFinite(seconds)) throw new ReplyError(TIMEOUT_NOT_A_FLOAT);

@@ -40,7 +40,7 @@ export function insertAt({ tree }: Collection, index: number, element: Uint8Arra
   tree.insert(EMPTY_BYTES, EMPTY_BYTES, element);
 }
 
-export const pushOne = (list: Collection, side: Side, element: Uint8Array): void =>
+const pushOne = (list: Collection, side: Side, element: Uint8Array): void =>
   insertAt(list, side === "left" ? 0 : list.tree.count, element);
 
 /** The fast path, for pushing or popping a single element. */
@@ -67,7 +67,7 @@ const push =
   };
 
 /** Removes and returns up to `count` elements from one end of the list. */
-export function take(list: Collection, side: Side, count: number): Reply[] {
+function take(list: Collection, side: Side, count: number): Reply[] {
   const { tree } = list;
   const { count: size } = tree;
   const taken = Math.min(count, size);

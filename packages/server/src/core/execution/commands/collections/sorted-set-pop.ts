@@ -19,7 +19,7 @@ const COUNT_POSITIVE = err("count should be greater than 0");
 export type Pair = readonly [Reply, Reply];
 
 /** Removes and returns up to `count` members with the lowest or highest scores. */
-export function popMembers(set: SortedSet, count: number, isMax: boolean): Pair[] {
+function popMembers(set: SortedSet, count: number, isMax: boolean): Pair[] {
   const { count: size } = set.tree;
   const taken = Math.min(count, size);
   const found = new ReplyItems();

@@ -172,7 +172,7 @@ export function nextId(id: EntryId): EntryId | undefined {
 }
 
 /** Returns the predecessor of an ID, or undefined for the lowest ID. */
-export function previousId(id: EntryId): EntryId | undefined {
+function previousId(id: EntryId): EntryId | undefined {
   const previous = id.slice();
   for (let at = ID_BYTES - 1; at >= 0; at -= 1) {
     previous[at] = (previous[at] as number) - 1;
@@ -196,7 +196,7 @@ export function packId(page: Uint8Array, at: number): void {
   else packer.numbers(high * TWO_32 + wordAt(page, at + 4), highNumber * TWO_32 + wordAt(page, at + HALF + 4));
 }
 
-export const idText = (id: EntryId): string => `${halfText(id, 0)}-${halfText(id, HALF)}`;
+const idText = (id: EntryId): string => `${halfText(id, 0)}-${halfText(id, HALF)}`;
 
 /** Returns an ID as a reply. Every replica calls this for each XADD, so it avoids creating a string where it can. */
 export function idReply(id: EntryId): Reply {

@@ -13,7 +13,7 @@ const BLOCKS_MAX = 2 ** 16;
 /** The size of a CPU cache line. */
 const LINE_WORDS = 16;
 
-export const blockOf = (address: number): number => address >>> OFFSET_BITS;
+const blockOf = (address: number): number => address >>> OFFSET_BITS;
 export const wordOf = (address: number): number => (address & ((1 << OFFSET_BITS) - 1)) << 1;
 export const addressOf = (blockNumber: number, word: number): number => (blockNumber << OFFSET_BITS) | (word >> 1);
 

@@ -2,7 +2,7 @@ import { type KeyspaceId, SLOT_COUNT } from "../../../base/index.ts";
 import { KeyTable } from "./key-table.ts";
 import type { TableMemory } from "./table-memory.ts";
 
-export const NOT_DROPPED: number = Number.MAX_SAFE_INTEGER;
+const NOT_DROPPED: number = Number.MAX_SAFE_INTEGER;
 
 /**
  * The index of all keys in one generation of a database, including the keys whose rows are only in the engine. A second
