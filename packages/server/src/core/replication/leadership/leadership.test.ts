@@ -13,7 +13,7 @@ const nodes: readonly NodeId[] = [1, 2, 3].map((number) => nodeId(number.toStrin
 interface World {
   readonly replica: { leader: number; electing: boolean };
   readonly up: Set<NodeId>;
-  readonly fitness: LeaderEligibility;
+  readonly eligibility: LeaderEligibility;
   readonly campaigns: GroupId[];
   readonly leadership: Leadership;
 }
@@ -23,7 +23,7 @@ function preferred(leaves?: true, place = 0): World {
   const replica = { group: G, id: replicaId(place + 1), leader: 0, electing: false, serves: true };
   const up = new Set<NodeId>();
   const campaigns: GroupId[] = [];
-  const fitness = new LeaderEligibility(new ClockSkewMonitor());
+  const eligibility = new LeaderEligibility(new ClockSkewMonitor());
   const members = nodes.map((node, at) => ({ node, replica: replicaId(at + 1), ...(at === 0 && { leaves }) }));
   const leadership = new Leadership({
     self: nodes[place] as NodeId,
@@ -36,14 +36,14 @@ function preferred(leaves?: true, place = 0): World {
     map: { current: { shards: [{ group: G, replicas: members }] } as unknown as ClusterMap },
     replicas: new Map([[G, replica as unknown as Replica]]),
     hints: {
-      eligibility: fitness,
+      eligibility,
       isUp: (node) => node === nodes[place] || up.has(node),
       isSteady: () => true,
       isIneligible: () => false,
       abstains: () => false,
     },
   });
-  return { replica, up, fitness, campaigns, leadership };
+  return { replica, up, eligibility, campaigns, leadership };
 }
 
 test("the preferred replica campaigns as soon as a majority is reachable, and stops once there is a leader", () => {
@@ -78,21 +78,21 @@ test("the preferred replica does not campaign during a leadership transfer to an
 });
 
 test("an ineligible node does not campaign, even if the map prefers it", () => {
-  const { up, fitness, campaigns, leadership } = preferred();
+  const { up, eligibility, campaigns, leadership } = preferred();
   up.add(nodes[1] as NodeId);
-  fitness.diskFull = true;
+  eligibility.diskFull = true;
   leadership.campaignWherePreferred();
   expect(campaigns).toEqual([]);
-  fitness.diskFull = false;
+  eligibility.diskFull = false;
   leadership.campaignWherePreferred();
   expect(campaigns).toEqual([G]);
 });
 
 test("when a leader exits and no other node is eligible, they campaign one after the other", () => {
   const ticksOf = (place: number): number => {
-    const { replica, up, fitness, campaigns, leadership } = preferred(undefined, place);
+    const { replica, up, eligibility, campaigns, leadership } = preferred(undefined, place);
     for (const node of nodes.slice(0, 2)) up.add(node);
-    fitness.diskFull = true;
+    eligibility.diskFull = true;
     replica.leader = 3;
     leadership.nodeGone(nodes[2] as NodeId);
     for (let ticks = 0; ; ticks += 1) {

@@ -95,7 +95,7 @@ class World {
           const stage = { dropped: false, kept: false };
           this.stages.push(stage);
           done({
-            space: { appliedIndex: index(50) },
+            keyspace: { appliedIndex: index(50) },
             chunks: this.kept.get(snapshot) ?? 0,
             keep: () => (stage.kept = true),
             add: (_: unknown, sound: (is: boolean) => void) => this.adding.push(sound),

@@ -37,7 +37,7 @@ const REFUSAL: ErrorReply = { type: "error", kind: "MISCONF", text: "no room" };
 interface FakeReplica {
   leads: boolean;
   accepts: boolean;
-  unsettled: boolean;
+  hasWritesInDoubt: boolean;
   hasRoomForReads: boolean;
   serves: boolean;
   /** Of its state. */
@@ -50,7 +50,7 @@ interface FakeReplica {
 let now: number;
 let replica: FakeReplica | undefined;
 let remote: NodeId | undefined;
-let fitness: LeaderEligibility;
+let eligibility: LeaderEligibility;
 /** Replicas of the group, in the map. */
 let members: readonly number[];
 /** Writes run in the node's session with the shard. */
@@ -68,7 +68,7 @@ beforeEach(() => {
   replica = {
     leads: true,
     accepts: true,
-    unsettled: false,
+    hasWritesInDoubt: false,
     hasRoomForReads: true,
     serves: true,
     level: LEVEL_NEWEST,
@@ -79,7 +79,7 @@ beforeEach(() => {
   forwarded = [];
   done = [];
   proposed = [];
-  fitness = new LeaderEligibility(new ClockSkewMonitor());
+  eligibility = new LeaderEligibility(new ClockSkewMonitor());
   members = [1, 2, 3];
   busy = false;
   const map = {
@@ -90,7 +90,7 @@ beforeEach(() => {
     },
   };
   const replicas = { get: () => replicaHere() } as unknown as ReadonlyMap<GroupId, Replica>;
-  const hints = { reachableLeader: () => (replica?.leads === true ? SELF : remote), fitness };
+  const hints = { reachableLeader: () => (replica?.leads === true ? SELF : remote), eligibility };
   obstacle = "c is old";
   const upgrade = {
     levelOf: () => LEVEL_NEWEST,
@@ -171,7 +171,7 @@ test("what this node forwarded to itself is given back when it does not lead, or
 });
 
 test("a leader refuses a client's command at once, one of a session by a proposal in its place", () => {
-  fitness.diskFull = true;
+  eligibility.diskFull = true;
   route(client("direct"));
   expect(done).toEqual(["direct MISCONF"]);
   expect(replica!.given).toEqual([]);
@@ -224,7 +224,7 @@ test("such a write waits while the level is about to rise, as in a new cluster",
 });
 
 test("only the leader refuses: elsewhere a command finds its way", () => {
-  fitness.diskFull = true;
+  eligibility.diskFull = true;
   replica!.leads = false;
   remote = OTHER;
   route(client("w1"));
@@ -327,13 +327,13 @@ test("a write stays behind those of its shard that run in the session, whoever l
 
 test("writes wait until it is known what became of those that were proposed here; redirected clients and reads do not", () => {
   replica!.leads = false;
-  replica!.unsettled = true;
+  replica!.hasWritesInDoubt = true;
   remote = OTHER;
   route(client("w1"));
   expect(router.waiting).toBe(1);
   router.route(groupId(2), { ...client("moved"), redirect: true }, []);
   expect(done).toEqual(["moved MOVED"]);
-  replica!.unsettled = false;
+  replica!.hasWritesInDoubt = false;
   router.drain(GROUP);
   expect(forwarded).toEqual(["w1"]);
 });
