@@ -59,13 +59,13 @@ class World {
     this.what = what;
     const env = { wallMs: () => this.clockMs, monotonicMs: () => this.nowMs, requestIteration: () => {} };
     this.admission = admission ?? new AdmissionControl({ env, store: { memtableBytes: 0, flush: (done) => done() } });
-    const ended = (
+    const findExpired = (
       _: Keyspace,
       _what: ExpiryKind,
       from: number | Expiry,
       untilMs: number,
       keysMax: number,
-      done: (endings: readonly Expiry[]) => void,
+      done: (expiries: readonly Expiry[]) => void,
     ): void => {
       this.asked.push(from);
       const at = typeof from === "number" ? 0 : this.index.indexOf(from) + 1;
@@ -74,7 +74,7 @@ class World {
     };
     const dependencies = {
       env,
-      store: { ended },
+      store: { findExpired },
       activeExpiry: true,
       admission: this.admission,
     };
@@ -85,8 +85,8 @@ class World {
     this.proposed.push(request);
   }
 
-  add(...endings: [string, number][]): void {
-    for (const [key, expiresAtMs] of endings) this.index.push({ key, slot: slot(1), expiresAtMs });
+  add(...expiries: [string, number][]): void {
+    for (const [key, expiresAtMs] of expiries) this.index.push({ key, slot: slot(1), expiresAtMs });
     this.index.sort((left, right) => left.expiresAtMs - right.expiresAtMs);
   }
 

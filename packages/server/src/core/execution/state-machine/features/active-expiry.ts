@@ -100,10 +100,10 @@ export class ActiveExpiry implements LeaderJob, ScheduledWork {
   tick(nowMs: number): void {
     if (this.#busy || !this.#mayRemove) return;
     if (this.#unfinished.length > 0) {
-      const endings = this.#unfinished;
+      const expiries = this.#unfinished;
       this.#unfinished = [];
       this.#busy = true;
-      return this.#prepare({ endings, pins: [] });
+      return this.#prepare({ expiries, pins: [] });
     }
     if (this.#next === undefined) {
       if (nowMs - this.#sweptMs < EXPIRY_SWEEP_MS) return;
@@ -127,23 +127,23 @@ export class ActiveExpiry implements LeaderJob, ScheduledWork {
     const reign = this.#reign;
     const untilMs = Math.floor(this.#node.env.wallMs());
     const { space } = this.#state;
-    this.#node.store.findExpired(space, this.#what, this.#next ?? 0, untilMs, EXPIRY_BATCH_KEYS, (endings) => {
-      if (this.#reign === reign) this.#found(space, endings);
+    this.#node.store.findExpired(space, this.#what, this.#next ?? 0, untilMs, EXPIRY_BATCH_KEYS, (expiries) => {
+      if (this.#reign === reign) this.#found(space, expiries);
     });
   }
 
-  #found(space: Keyspace, endings: readonly Expiry[]): void {
-    this.#next = endings.length < EXPIRY_BATCH_KEYS ? undefined : endings.at(-1);
+  #found(space: Keyspace, expiries: readonly Expiry[]): void {
+    this.#next = expiries.length < EXPIRY_BATCH_KEYS ? undefined : expiries.at(-1);
     if (this.#next === undefined) {
       this.#beginMs = this.#flushedAtBeginMs;
       this.#sweptMs = this.#node.env.monotonicMs();
     }
-    if (endings.length === 0) {
+    if (expiries.length === 0) {
       this.#busy = false;
       return;
     }
-    const needs = endings.map(({ slot, key }) => ({ slot, key, headOnly: this.#what === "keys" }));
-    this.#fetch({ endings, pins: [] }, needs);
+    const needs = expiries.map(({ slot, key }) => ({ slot, key, headOnly: this.#what === "keys" }));
+    this.#fetch({ expiries, pins: [] }, needs);
   }
 
   #fetch(batch: Batch, needs: readonly RowNeed[]): void {
@@ -161,13 +161,13 @@ export class ActiveExpiry implements LeaderJob, ScheduledWork {
 
   /** Fetches level by level, because only the head rows and the inner pages tell which leaves hold the fields. */
   #prepare(batch: Batch): void {
-    const { endings } = batch;
+    const { expiries } = batch;
     const clockMs = Math.floor(this.#node.env.wallMs());
     const missing =
       this.#what === "keys"
         ? []
-        : endings.flatMap(({ slot, key }) =>
-            this.#state.missingForFields(slot, latin1Bytes(key), membersOfEach(endings), clockMs),
+        : expiries.flatMap(({ slot, key }) =>
+            this.#state.missingForFields(slot, latin1Bytes(key), membersOfEach(expiries), clockMs),
           );
     if (missing.length > 0) return this.#fetch(batch, missing);
     this.#batch = batch;
@@ -184,7 +184,7 @@ export class ActiveExpiry implements LeaderJob, ScheduledWork {
     // The replica has lost its leadership since the batch was queued.
     if (batch === undefined) return true;
     const { env, admission } = this.#node;
-    const isLate = env.wallMs() - (batch.endings[0] as Expiry).expiresAtMs > EXPIRY_LATE_MS;
+    const isLate = env.wallMs() - (batch.expiries[0] as Expiry).expiresAtMs > EXPIRY_LATE_MS;
     if (!isLate && !admission.begin(this, BATCH_WORK_BYTES)) return true;
     this.#batch = undefined;
     this.#remove(batch, isLate ? 0 : BATCH_WORK_BYTES);
@@ -192,11 +192,11 @@ export class ActiveExpiry implements LeaderJob, ScheduledWork {
   }
 
   #remove(batch: Batch, workBytes: number): void {
-    const { endings } = batch;
+    const { expiries } = batch;
     const isAboutKeys = this.#what === "keys";
     mark(isAboutKeys ? "replica: expired keys deleted" : "replica: expired fields deleted");
     const reign = this.#reign;
-    let open = endings.length;
+    let open = expiries.length;
     let all = true;
     const answered = (done: boolean): void => {
       open -= 1;
@@ -209,8 +209,8 @@ export class ActiveExpiry implements LeaderJob, ScheduledWork {
       if (!all) this.#fullSweepMs = Number.NEGATIVE_INFINITY;
       this.#busy = false;
     };
-    const more = isAboutKeys ? [] : [encodeFieldsMax(membersOfEach(endings))];
-    for (const ending of endings) {
+    const more = isAboutKeys ? [] : [encodeFieldsMax(membersOfEach(expiries))];
+    for (const ending of expiries) {
       const args = [latin1Bytes(ending.key), ...more];
       const complete = (reply?: Reply): void => {
         if (this.#reign === reign && reply?.type === "integer" && reply.value !== 0) this.#unfinished.push(ending);
@@ -226,7 +226,7 @@ export class ActiveExpiry implements LeaderJob, ScheduledWork {
 
 /** Expired keys, or hashes with expired fields, whose rows are pinned in memory. */
 interface Batch {
-  readonly endings: readonly Expiry[];
+  readonly expiries: readonly Expiry[];
   readonly pins: Pins[];
 }
 
