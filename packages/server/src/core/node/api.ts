@@ -49,7 +49,10 @@ export interface NodeApi {
   readonly admission: Pick<AdmissionControl, "run" | "begin" | "end">;
   /** Estimates the bytes that a write makes each replica read or copy beyond its arguments, or 0 if it is cheap. */
   costOf(request: Request): number;
-  /** Asks the shard's leader how far each replica has got, for WAIT. Completes with undefined if the query fails. */
+  /**
+   * Asks the shard's leader for the replication progress of each replica, for WAIT. Completes with undefined if the
+   * query fails.
+   */
   queryProgress(group: GroupId, complete: (progress: ReplicationProgress | undefined) => void): void;
 
   // --- Pub/sub

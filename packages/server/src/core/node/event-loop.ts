@@ -16,7 +16,7 @@ import type { ReplicaReconciler } from "./replica-reconciler.ts";
 import type { ReplicaScheduler } from "./replica-scheduler.ts";
 import { QUIESCENT_TICK_INTERVAL, type TickListener, TickSchedule } from "./tick-schedule.ts";
 
-/** The interval, in ticks, at which a node sends its leader hints to all other nodes. */
+/** The interval, in ticks, at which a node tells all other nodes which groups it leads (its leader hints). */
 const HINT_TICKS = 10;
 /** The maximum number of calls into the Raft core in one iteration. Further work waits, so that sockets are served. */
 const EXEC_ROUNDS_MAX = 64;
@@ -74,7 +74,10 @@ export class EventLoop {
     this.#deps.env.requestIteration();
   }
 
-  /** The number of ticks from the last processed tick to the next one that must be processed. */
+  /**
+   * The number of ticks from the last processed tick to the next one that must be processed. A quiescent node skips
+   * ticks.
+   */
   get ticksAhead(): number {
     return this.#ticks.ahead;
   }

@@ -10,9 +10,9 @@ interface Item {
 }
 
 /**
- * Writes the Readys of one Raft group to the write-ahead log. The Raft core is notified, and a Ready's messages are
- * sent, strictly in order. `persisted(n)` confirms every Ready up to n, so a Ready that needs no write still waits for
- * the earlier ones.
+ * Writes the Readys of one Raft group to the write-ahead log. A `Ready` is raft-rs' batch of state to persist and
+ * messages to send afterwards. The Raft core is notified, and those messages are sent, strictly in order.
+ * `persisted(n)` confirms every Ready up to n, so a Ready that needs no write still waits for the earlier ones.
  */
 export class PersistQueue {
   readonly #group: GroupId;

@@ -10,7 +10,10 @@ type Schedulable = Pick<Replica, "feed" | "work" | "wantsFeed" | "isAwaited" | "
 export class ReplicaScheduler {
   readonly #env: Pick<Env, "requestIteration" | "monotonicMs">;
   #runnable: Set<Schedulable> = new Set();
-  /** True between `feed` and `work`. A replica that is woken in this phase runs in the current iteration. */
+  /**
+   * True between `submitToRaft` and `applyAndServe`. A replica that is woken in this phase runs in the current
+   * iteration.
+   */
   #collecting = false;
   /**
    * New leaders that are still applying their backlog. They have priority over followers for reads from the storage
@@ -18,8 +21,8 @@ export class ReplicaScheduler {
    */
   readonly #awaited: Set<Schedulable> = new Set();
   /**
-   * When the priority ends. It must end, because the entries that followers have not applied stay in memory, and a
-   * leader may be waiting for memory that followers have pinned.
+   * When the priority of new leaders ends. It must end, because the entries that followers have not applied stay in
+   * memory, and a leader may be waiting for memory that followers have pinned.
    */
   #awaitedUntilMs = 0;
 

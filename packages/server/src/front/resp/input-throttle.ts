@@ -10,9 +10,9 @@ export interface ThrottledSocket {
 }
 
 /**
- * Limits the input that a port reads in one event-loop iteration. libuv reads up to 32 chunks of 64 KiB from each
- * socket per iteration, so 200 clients that send large values would delay all other clients by half a second. Above the
- * limit, sockets are paused. Each later iteration resumes a few of them, in FIFO order.
+ * Limits the input that a port reads in one iteration of Node's event loop. libuv reads up to 32 chunks of 64 KiB from
+ * each socket per iteration, so 200 clients that send large values would delay all other clients by half a second.
+ * Above the limit, sockets are paused. Each later iteration resumes a few of them, in FIFO order.
  */
 export class InputThrottle {
   #iterationBytes = 0;

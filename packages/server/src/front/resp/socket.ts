@@ -12,9 +12,9 @@ export class TcpClientSocket implements ClientSocket, ThrottledSocket {
   readonly localAddress: string;
   readonly #socket: Socket;
   readonly #writer: SocketWriter;
-  /** The connection has paused reading. */
+  /** True while the `Connection` has paused reading. */
   #paused = false;
-  /** The port's input throttle has paused reading. */
+  /** True while the port's `InputThrottle` has paused reading. */
   #deferred = false;
 
   constructor(socket: Socket) {

@@ -25,7 +25,9 @@ export type ShardCommand = ClientCommand &
     "levelWith" | "shownFlags" | "hidesKeys" | "blocks" | "check" | "checkFromLevel3" | "cost" | "isReplyOwn"
   > & {
     readonly level: FixedLevel;
-    /** An alternative to `check`: a function that parses the arguments, and throws a `Refusal` if they are invalid. */
+    /**
+     * An alternative to `check`: a function that parses the arguments, and throws a `ReplyError` if they are invalid.
+     */
     readonly parse?: (args: readonly Uint8Array[]) => unknown;
   };
 

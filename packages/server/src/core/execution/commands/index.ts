@@ -12,7 +12,7 @@
  * - `level-1/` only decides how entries of format level 1 are applied. Cost estimates (`costs.ts`) do not use it.
  *
  * This folder knows nothing about connections, protocols or the location of shards. The handlers of commands without an
- * opcode are in `client/`, `admin/`, `keyspace/` and `pubsub/`.
+ * opcode are in `connection/`, `admin/`, `keyspace/` and `pubsub/`.
  */
 
 export { deleteExpiredFields, prefetchExpiredFields } from "./collections/hash-field-ttl.ts";

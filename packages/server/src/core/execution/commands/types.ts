@@ -70,15 +70,20 @@ export interface RowChange {
   readonly row: Row | null;
 }
 
-/** Access to the B+tree pages of large collections (see `tree/`). Each page is stored as a row of its own. */
+/** Access to the B+tree pages of large collections (see `storage/btree/`). Each page is stored as a row of its own. */
 export interface CollectionPages {
   /** Returns undefined if the page is not in memory. The handler must then return `NOT_RESIDENT`. */
   page(slot: Slot, value: number, page: number): Uint8Array | undefined;
   /** See `PagesAhead.peek`. */
   peekPage(slot: Slot, value: number, page: number, bytes: number): Uint8Array | undefined;
-  /** Whether the page exists. Returns undefined if that is not in memory. The look-up is not charged to the command. */
+  /**
+   * Whether the page exists. Returns undefined if it must be fetched first. The look-up is not charged to the command.
+   */
   hasPage(slot: Slot, value: number, page: number): boolean | undefined;
-  /** The value's pages have been overwritten. The caller must return NOT_RESIDENT, and the command fails without effect. */
+  /**
+   * Reports that a collection's pages have been overwritten (see `btree/value-id.ts`). The caller must return
+   * NOT_RESIDENT, and the command fails without effect.
+   */
   failOnLostPage(value: number): void;
   /**
    * Writes a page, or deletes it if `bytes` is null. As with `CommandContext.put`, all reads must have succeeded first.
@@ -236,7 +241,7 @@ export interface ScriptCall {
   readonly rules: string | undefined;
 }
 
-/** The script engine and script cache of a shard. `script/` implements this interface. */
+/** The script engine and script cache of a shard. `scripting/` implements this interface. */
 export interface Scripts {
   /** Runs a script in the context of the command that carries it. */
   run(context: CommandContext, slot: Slot, call: ScriptCall): Reply | typeof NOT_RESIDENT;
@@ -337,7 +342,10 @@ export interface TransactionCosts {
   /** The work that does not depend on the lengths of values. */
   readonly work: number;
   readonly values: readonly ValueRead[];
-  /** The work that is not proportional to the lengths. `at` has the indexes in `values` whose lengths `most` takes. */
+  /**
+   * The work that is not proportional to the lengths. Each `most` computes an upper bound from the lengths of the
+   * `values` at the indexes `at`.
+   */
   readonly others: readonly { readonly most: (lengths: readonly number[]) => number; readonly at: readonly number[] }[];
   /** True if a command may copy or move a value to another key. */
   readonly moves: boolean;
@@ -444,7 +452,8 @@ export interface CommandSpec {
    */
   readonly check?: (args: readonly Uint8Array[]) => Reply | undefined;
   /**
-   * Replaces `check` from level 3 on, and rejects more. Scripts in older entries must still see the errors of `check`.
+   * A stricter check that replaces `check` from format level 3 on. Scripts in older entries must still see the errors
+   * of `check`.
    */
   readonly checkFromLevel3?: (args: readonly Uint8Array[]) => Reply | undefined;
   readonly run?: Handler;

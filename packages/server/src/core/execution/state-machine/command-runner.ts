@@ -13,7 +13,10 @@ export type RunnableSpec = CommandSpec & Required<Pick<CommandSpec, "run">>;
 export class CommandRunner {
   readonly level1: Level1Check;
   readonly transactions: TransactionSlicer;
-  /** This replica has proposed the entry, so it alone publishes and logs what scripts ask for. */
+  /**
+   * True if this replica proposed the entry. Only that replica performs the side effects of scripts, PUBLISH and
+   * `redis.log`.
+   */
   isProposer = false;
   /** The work that commands have been charged for. The apply loop resets it whenever it reads the clock. */
   workBytes = 0;

@@ -58,18 +58,18 @@ export interface CommandOrigin {
   /** The sender has received the replies of all lower sequence numbers, so the session may drop them. */
   readonly ackedBelow: number;
   /**
-   * The session was named by a client. Clients can name any id, so such a command must never run in the session that a node
-   * uses for forwarding. Only level 3 can encode this mark: see `originAt`.
+   * True if a client sent the session id. A client can send any id, so its command must never run in a session that a
+   * node uses for forwarding. Only format level 3 can encode this flag: see `originAt`.
    */
   readonly isFromClient?: boolean;
 }
 
-/** The origin as it can be sent to a node or logged in a group that understands `level`. */
+/** Returns the origin in the form that a node or group at format level `level` understands. */
 export function originAt(level: Level, origin: CommandOrigin | undefined): CommandOrigin | undefined {
   return level < LEVEL_3 && origin?.isFromClient === true ? { ...origin, isFromClient: false } : origin;
 }
 
-/** The highest bit of the field "acknowledged below". */
+/** The flag for `isFromClient`, which is stored in the highest bit of `ackedBelow`. */
 const FROM_CLIENT = 0x8000_0000;
 
 /** Writes the fields that follow a session id other than NO_SESSION. */
@@ -79,7 +79,10 @@ export function encodeSequence(out: ByteWriter, { sequence, ackedBelow, isFromCl
   if (isFromClient === true) out.patchU32(out.length - 4, Math.floor(ackedBelow / 2 ** 32) + FROM_CLIENT);
 }
 
-/** Reads what `encodeSequence` wrote into `origin`. Throws ShortInput for a number that no node writes. */
+/**
+ * Decodes the fields that `encodeSequence` wrote, and stores them in `origin`. Throws ShortInput if a number is out of
+ * range.
+ */
 export function decodeSequence(input: ByteReader, origin: Omit<CommandView, "opcode" | "slot" | "args">): void {
   origin.sequence = input.u64();
   const low = input.u32();

@@ -7,8 +7,8 @@
  *   script also asks which shard a slot belongs to, which never changes.
  * - A command is atomic. Its rows, its session, the key counts and the applied position change within one event of the node, so
  *   a flush holds all of it or nothing. At level 1 the unit is the whole entry.
- * - An entry is applied by the format level of the state before it.
- * - A command's work is charged where it touches rows, whether they were in memory or not.
+ * - An entry is applied by the rules of the format level that was in force before the entry.
+ * - A command is charged for every row that it touches, so its cost does not depend on what is cached.
  * - A retried command, with the same session and sequence number, takes effect once.
  * - A failed command has an error reply like any other reply. An entry that cannot be decoded stops the replica and is never skipped.
  *

@@ -3,7 +3,7 @@ const PAGES = 8;
 
 /**
  * A small cache of the pages that the running command has read last. A command returns to them to find another element and to
- * change what it has found. Places are addresses in the row cache (`Space.lastAddress`) and are valid only during the command.
+ * change what it has found. Pages are found by their addresses in the row cache (`Keyspace.lastAddress`), which are valid only during the command.
  */
 export class RecentPages {
   readonly #slots: number[] = new Array<number>(PAGES).fill(0);

@@ -76,7 +76,10 @@ export class ShardStateMachine implements StateMachine {
   #open: Index = NO_ENTRY;
   #hasNextCommand = false;
 
-  /** Loads the state from the system rows. `statistics` is shared by all shards of a node. Without `site`, no scripts run. */
+  /**
+   * Loads the state from the system rows. `statistics` is shared by all shards of a node. Without `dependencies`, no
+   * scripts run.
+   */
   constructor(
     env: Env,
     space: Keyspace,
@@ -183,7 +186,7 @@ export class ShardStateMachine implements StateMachine {
     this.#open = entry.index;
   }
 
-  /** Returns what `apply` does. */
+  /** Applies the remaining commands of the open entry. The result has the same meaning as that of `apply`. */
   #applyCommands(
     entry: Entry,
     nowMs: number,

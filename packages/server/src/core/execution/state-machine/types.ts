@@ -32,7 +32,7 @@ export interface DatabaseKeys {
   readonly keys: number;
   /** How many of the keys have a TTL. */
   readonly expiring: number;
-  /** The store's number of the database (see `Space.database`). */
+  /** The number that the store uses for the database, which SWAPDB can change (see `Keyspace.database`). */
   readonly number: number;
 }
 
@@ -55,8 +55,8 @@ export interface KeyspaceView {
   /** The hash slot of the key with this rank in slot order. The rank must be below the database's `keys`. */
   slotOfKey(rank: number, database: number): Slot;
   /**
-   * The length of a key's value, or 0 if there is no such key. An expired key counts until it is deleted. Returns undefined if the
-   * row's head is not in memory.
+   * The length of a key's value, or 0 if there is no such key. An expired key counts until it is deleted. Returns
+   * undefined if the row's metadata is not in memory.
    */
   lengthOf(slot: Slot, key: Uint8Array): number | undefined;
 }
@@ -81,13 +81,13 @@ export interface StateReader {
   /** The last read would have done more work than `workMax`, or has reached the end of a time slice of `parts`. */
   readonly stopped: boolean;
   /**
-   * The last read met a key that has expired by the clock but not by log time. The caller must hold the reply back until log time has
-   * passed that moment. Otherwise a later leader with a slower clock could show the key again.
+   * The last read met a key that has expired by the leader's clock but not by log time. The caller must hold the reply
+   * back until log time has passed the expiry. Otherwise a later leader with a slower clock could show the key again.
    */
   readonly undecided: boolean;
   /** The caller is about to send the last read's reply. This counts its hits and misses, and performs its scripts' side effects. */
   commit(): void;
-  /** Whether the read might have had another reply when `applied.place` was `since`. */
+  /** Whether the read's reply may have changed since `applied.place` had the value `since`. */
   changedSince(spec: CommandSpec, slot: Slot, args: readonly Uint8Array[], since: number): boolean;
   /** Prefetches into the CPU cache the keys of up to PREFETCH_KEYS_MAX reads, starting at index `from`. */
   warm?(reads: readonly Read[], from: number): void;
@@ -110,7 +110,10 @@ export interface StateMachine {
    * Throws SHERD_ENTRY_UNREADABLE if the entry cannot be decoded. The caller must then stop the replica.
    */
   apply(entry: Entry, replies: ReplySink | undefined, pause?: () => boolean): readonly RowNeed[] | undefined;
-  /** The next command also needs all keys of the database with this store number. The caller passes them to `takeKeys`. */
+  /**
+   * Set if the next command also needs all keys of a database. The value is the number that the store uses for the
+   * database. The caller must read the keys and pass them to `takeKeys`.
+   */
   readonly keysNeeded: number | undefined;
   /** The keys must be those of the present state. They are forgotten when the command is done. */
   takeKeys(database: number, keys: readonly FoundKey[]): void;
@@ -120,6 +123,9 @@ export interface StateMachine {
   watchKeys(watch: KeyWatch | undefined): void;
   /** Creates the background jobs that the replica runs for as long as it has this state machine. */
   leaderJobs(node: JobServices, replica: JobReplica): readonly LeaderJob[];
-  /** Writes the system rows of exactly this state, because a flush is about to begin. */
+  /**
+   * Writes the system rows (applied position, sessions, key counts) for the current state, because a flush is about to
+   * begin.
+   */
   freeze(): void;
 }

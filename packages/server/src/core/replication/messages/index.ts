@@ -1,2 +1,2 @@
-/** messages: the encoding of messages between nodes (docs/formats/messages.md). `peer/` transports them. */
+/** messages: the encoding of messages between nodes (docs/formats/messages.md). `transport/` transports them. */
 export * from "./messages.ts";

@@ -19,8 +19,8 @@ export class Applier {
   #begun: Index = toIndex(0);
   #batch: Batch | undefined;
   /**
-   * A configuration change that the Raft core is about to apply. No later entry is applied before the core has
-   * answered.
+   * A configuration change that the Raft core is about to apply. No later entry is applied until the core has reported
+   * the new configuration.
    */
   #confChange: Entry | undefined;
   /** The end of the current time slice. */
@@ -59,13 +59,13 @@ export class Applier {
   }
 
   /**
-   * The Raft core has accepted a snapshot, which includes every queued entry. The core uses the snapshot's configuration from this
-   * moment on, while the old rows serve until the new ones are durable. A queued membership entry would change that newer
-   * configuration, so the queue is dropped now, including the rest of a partly applied entry.
+   * Drops all queued entries, including the rest of a partly applied one, because the Raft core has accepted a snapshot
+   * that includes them. The old rows serve until the snapshot is durable, but the core uses the snapshot's
+   * configuration at once, and a queued configuration change would corrupt it.
    */
   supersede(): void {
-    // An iteration runs the Raft core before it applies entries, and the core answers commands before it reports a
-    // Ready.
+    // An iteration runs the Raft core before it applies entries, and the core reports the result of `applyConfChange`
+    // before its next Ready.
     assert(this.#confChange === undefined, "the core answers a membership change before it accepts a snapshot");
     this.#queue.close();
   }
@@ -95,8 +95,8 @@ export class Applier {
 
   #run(): boolean {
     while (this.#confChange === undefined) {
-      // An entry can write far more than its own size: a few bytes of APPEND rewrite a whole value. A flush has begun
-      // long before the store is full, and its end wakes this replica.
+      // Check before every entry, because an entry can write far more than its own size: a short APPEND rewrites a
+      // whole value. If the memtable is full, a flush is already running, and it wakes this replica when it ends.
       if (this.#node.store.full && this.#queue.length > 0) {
         mark("replica: applying waits for a flush");
         return false;

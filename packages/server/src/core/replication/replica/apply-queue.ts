@@ -16,12 +16,12 @@ interface Held {
 const nobodys = (): Held => ({ pins: [], waiting: 0, over: false });
 
 /**
- * The committed entries in order, and the rows that applying them waits for. The rows that a command missed stay pinned
- * until the command is done. Other rows may be evicted meanwhile and are then fetched too, so the pins accumulate.
- * Otherwise two rows that do not fit into the cache together would evict each other for ever.
+ * The committed entries in order, and the rows that must be fetched to apply them. The rows that a command needed from
+ * the engine stay pinned until the command is done. Its other rows may be evicted meanwhile, and are then fetched and
+ * pinned too. Without pins, two rows that do not fit into the cache together would evict each other for ever.
  *
- * After a command has missed a row, the rows of the next entries are fetched as soon as those entries are appended, so
- * that reading overlaps with replication. As long as no row is missed, entries are not decoded in advance.
+ * After a cache miss, the rows of the next entries are prefetched as soon as those entries are appended, so that
+ * reading overlaps with replication. As long as there is no cache miss, entries are not decoded in advance.
  */
 export class ApplyQueue {
   readonly #store: Pick<Store, "keys">;
@@ -37,7 +37,7 @@ export class ApplyQueue {
   #entries: Entry[] = [];
   #head = 0;
 
-  /** `ready` is called when the rows have arrived that `next` was waiting for. */
+  /** `ready` is called when the rows that the current command waits for have arrived. */
   constructor(store: Pick<Store, "keys">, space: Keyspace, machine: StateMachine, ready: () => void) {
     this.#store = store;
     this.#space = space;
@@ -50,12 +50,15 @@ export class ApplyQueue {
     return this.#entries.length - this.#head;
   }
 
-  /** Rows have been missed recently, so applying runs at the speed of the engine. */
+  /** There were cache misses recently, so applying runs at the speed of the engine. */
   get misses(): boolean {
     return this.#looks > 0;
   }
 
-  /** The entry has been appended to the local log. Another entry may still replace it. */
+  /**
+   * Prefetches the rows of an entry that was appended to the local log. The entry is not committed and may still be
+   * replaced.
+   */
   prefetch(entry: Entry): void {
     if (this.#looks === 0 || entry.kind !== EntryKind.normal || entry.data.length === 0) return;
     this.#looks -= 1;
@@ -89,7 +92,10 @@ export class ApplyQueue {
     this.#fetch(this.#missed, rows, "now");
   }
 
-  /** Reads all keys of the database with this store number for the current command. Nothing is applied meanwhile. */
+  /**
+   * Reads all keys of a database for the current command. `database` is the number that the store uses. Nothing is
+   * applied meanwhile.
+   */
   waitForKeys(database: number): void {
     mark("replica: command waits for all keys");
     const held = this.#missed;

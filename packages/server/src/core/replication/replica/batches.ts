@@ -7,7 +7,7 @@ import type { Request, Rerouted } from "./types.ts";
 const KIB = 1024;
 /** An entry collects commands up to this size. A single larger command gets an entry of its own. */
 export const ENTRY_BYTES_TARGET: number = 256 * KIB;
-/** The most commands in one entry. */
+/** The maximum number of commands in one entry. */
 const ENTRY_COMMANDS_MAX = 4_096;
 
 /** The writes of one entry, before and after it is proposed. */
@@ -63,7 +63,7 @@ export class Batch implements ReplySink {
     for (let at = this.#replied; at < this.requests.length; at += 1) (this.requests[at] as Request).complete(reply);
   }
 
-  /** The batch certainly has no effect and is not tried again here. */
+  /** Fails all requests with this reply. The batch must certainly have had no effect. */
   refuseAll(reply: Reply): void {
     if (this.#answered) return;
     this.#answered = true;
@@ -79,7 +79,10 @@ export class Batch implements ReplySink {
     return this.#answered;
   }
 
-  /** The batch certainly has no effect. Returns its requests, with their arguments decoded from the entry. */
+  /**
+   * Returns the requests for rerouting, with their arguments decoded from the entry. The batch must certainly have had
+   * no effect.
+   */
   takeBack(): Rerouted[] {
     if (this.#answered) return [];
     this.#answered = true;

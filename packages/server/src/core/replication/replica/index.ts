@@ -7,12 +7,12 @@
  *   INDETERMINATE and is never retried.
  * - A read is served at an applied index that was confirmed by a ReadIndex round which began after the read arrived.
  * - The writes of one connection keep their order: nothing is proposed while a batch of an older term is in doubt.
- * - An expensive read waits for admission on this replica, so the state that it sees is newer and never older.
+ * - An expensive read waits for admission after its ReadIndex round, so the wait can only make its state newer.
  * - Entries are applied in order, command by command. A command runs when its rows are in memory.
  * - Once the Raft core has accepted a snapshot, no entry that the snapshot includes is applied.
  * - The leader limits the memory and the work of applying an entry when it builds the entry.
  *
- * This folder does not find leaders (`leadership/` and `routing/` do), keep time, or write the WAL. The node does both for all
+ * This folder does not find leaders (`leadership/` and `routing/` do). It does not keep time or write the WAL: the node does that for all
  * of its replicas.
  */
 export { positionWithoutRows, type RecoveryPlan, recoverGroup } from "./recover.ts";

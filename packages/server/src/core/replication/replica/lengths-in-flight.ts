@@ -8,9 +8,9 @@ import { type FutureLengths, NUMBER_BYTES_MAX } from "../../execution/commands/i
 export type LengthNow = (slot: Slot, key: Uint8Array, mayMove: boolean) => number | undefined;
 
 /**
- * Bounds the length that a value can have when a write that the leader batches now is applied. All writes that were
- * batched earlier and are not applied yet come in between. Each of them lengthens a value by at most its own bytes and
- * its `growth`, so their sum bounds the growth of any value.
+ * Computes an upper bound on the length that a value will have when a newly batched write is applied. The earlier
+ * writes that are not applied yet will run first. Each of them lengthens a value by at most its own bytes and its
+ * `growth`, so their sum bounds the growth of any value.
  */
 export class LengthsInFlight implements FutureLengths {
   readonly #now: LengthNow;
@@ -28,7 +28,8 @@ export class LengthsInFlight implements FutureLengths {
   longest(slot: Slot, key: Uint8Array): number {
     const now = this.#now(slot, key, this.#movedAt >= this.#settled);
     if (now === undefined) return VALUE_BYTES_MAX;
-    // An INCRBYFLOAT of ten bytes can produce three hundred digits, but a further one cannot produce more.
+    // A short INCRBYFLOAT can produce hundreds of digits, so every value is assumed to be as long as the longest
+    // number.
     return Math.min(VALUE_BYTES_MAX, Math.max(now, NUMBER_BYTES_MAX) + this.#gathered() - this.#settled);
   }
 
@@ -37,8 +38,8 @@ export class LengthsInFlight implements FutureLengths {
   }
 
   /**
-   * All writes up to this value of `gathered` have been applied or never will be. Writes that were dropped without a
-   * call of this method count until a later call.
+   * Records that all writes up to this value of `cumulativeBytes` have been applied or never will be. Writes that are
+   * dropped without this call keep counting until a later call covers them.
    */
   settled(gathered: number): void {
     this.#settled = gathered;

@@ -19,8 +19,9 @@ const NOT_BEGUN: Reply = {
 export class Proposals {
   readonly #builder: BatchBuilder;
   /**
-   * The batch that the Raft core has not answered for yet. There is only one at a time: given two, the core might drop
-   * the first because it is full and accept the second, which would overtake it.
+   * The batch that the Raft core has neither accepted nor dropped yet, and the id (`ticket`) by which the core will
+   * report on it. There is only one at a time: given two, the core might drop the first because it is full and accept
+   * the second, which would overtake it.
    */
   #proposing: { readonly ticket: number; readonly batch: Batch } | undefined;
   /** The batches that are in the log and not applied yet, in index order. */
@@ -32,7 +33,10 @@ export class Proposals {
   readonly #lengths: LengthsInFlight;
   readonly #costMax: number;
 
-  /** `lengthNow` is called only while every unapplied entry is one of these batches. Tests pass other limits. */
+  /**
+   * `lengthNow` is called only while every unapplied entry is one of this replica's batches. Only tests override the
+   * limits.
+   */
   constructor(lengthNow: LengthNow, entryCostMax?: number, inFlightCostMax: number = INFLIGHT_COST_MAX) {
     this.#costMax = inFlightCostMax;
     const lengths = new LengthsInFlight(lengthNow, () => this.#builder.gathered);
@@ -62,10 +66,7 @@ export class Proposals {
     return this.#builder.bytes;
   }
 
-  /**
-   * Whether a batch may be proposed now in this term. If one waits and may not, it has to wait until earlier batches
-   * are applied.
-   */
+  /** Whether there is a batch that may be proposed now, in this term. */
   isNextDue(term: Term): boolean {
     if (this.#builder.empty || this.awaitsCore) return false;
     // A batch of an older term may still turn out to be lost and be proposed again, so nothing may overtake it.
@@ -80,7 +81,7 @@ export class Proposals {
     return batch.data;
   }
 
-  /** The Raft core has not answered for a batch yet. */
+  /** The Raft core has neither accepted nor dropped the last proposed batch yet. */
   get awaitsCore(): boolean {
     return this.#proposing !== undefined;
   }
@@ -90,7 +91,7 @@ export class Proposals {
     return this.#builder.take(0).flatMap((batch) => batch.takeBack());
   }
 
-  // --- Answers of the Raft core
+  // --- Results from the Raft core
 
   placed(ticket: number, term: Term, index: Index): void {
     const batch = this.#answered(ticket);
@@ -115,8 +116,9 @@ export class Proposals {
   // --- Outcomes
 
   /**
-   * Some proposed writes are in doubt, and no later write may overtake them. This includes the batch that is with the
-   * Raft core, which may report a new leader before it reports that it has dropped the batch.
+   * Whether the outcome of some proposed writes is unknown, so that no later write may overtake them. This includes the
+   * batch in `#proposing`, because the Raft core may report a new leader before it reports that it has dropped the
+   * batch.
    */
   get hasWritesInDoubt(): boolean {
     if (this.#proposing?.batch.answered === false || this.#applying?.answered === false) return true;
@@ -124,10 +126,12 @@ export class Proposals {
   }
 
   /**
-   * Returns the own batch that this committed entry is, if any, and the writes that it proves lost. A batch is lost if
-   * an entry of another term has its index. It is also lost if an entry of a later term comes before it, because terms
-   * never decrease along the log. Waiting for the batch's own index could take for ever: a new leader proposes nothing
-   * until its batches of older terms are resolved.
+   * Matches a committed entry against the outstanding batches. Returns the entry's batch if this replica proposed it,
+   * and the writes that can no longer be committed.
+   *
+   * A batch is lost if an entry of another term has its index. It is also lost if an entry of a later term comes before
+   * it, because terms never decrease along the log. Waiting for the batch's own index could take for ever: a new leader
+   * proposes nothing until its batches of older terms are resolved.
    */
   at(entry: Entry): { readonly own: Batch | undefined; readonly lost: readonly Rerouted[] } {
     const lost: Rerouted[] = [];
@@ -149,8 +153,8 @@ export class Proposals {
   }
 
   /**
-   * Call this only when the entry passed to `at` has been applied completely. Writes that arrive during the entry, in
-   * reaction to its replies, may see only a part of it.
+   * Call this only when the entry passed to `matchCommitted` has been applied completely. A reply can trigger a new
+   * write while the entry is partly applied, and that write's cost estimate must still count the entry as unapplied.
    */
   applied(): void {
     if (this.#applying === undefined) return;

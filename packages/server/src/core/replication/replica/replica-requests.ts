@@ -76,7 +76,7 @@ export class ReplicaRequests {
     this.#serving.serve([{ request, args, arrivedMs }], true);
   }
 
-  // --- Towards the Raft core
+  // --- Proposals and ReadIndex rounds
 
   /** Hands the waiting writes to the Raft core as a proposal, and the waiting reads as a ReadIndex round. */
   feed(): void {
@@ -91,7 +91,7 @@ export class ReplicaRequests {
     }
   }
 
-  /** `feed` would hand something to the Raft core now. */
+  /** Whether `submitToRaft` has something to submit now. */
   get wantsFeed(): boolean {
     return this.#replica.leads && (this.#mayPropose() || this.#reads.mayBegin);
   }
@@ -141,22 +141,33 @@ export class ReplicaRequests {
     this.#serving.stateReplaced();
   }
 
-  /** Takes back the requests that need a leader and have had no effect. Proposed writes stay, because the next leader may commit them. */
+  /**
+   * Removes and returns the requests that need a leader and have had no effect. Proposed writes stay, because the next
+   * leader may commit them.
+   */
   takeAfterLeadership(): Rerouted[] {
-    // While the Raft core has not answered for a batch, later writes wait for that answer. Otherwise they could overtake the batch.
+    // Until the Raft core has accepted or dropped the pending batch, later writes stay too. Otherwise they could
+    // overtake that batch.
     const writes = this.proposals.awaitsCore ? [] : this.proposals.takeUnproposed();
-    // Confirmed reads could be served here, but by then the new leader may have answered requests that were sent after them.
+    // Reads with a confirmed ReadIndex are rerouted too. By the time they ran here, the new leader might have served
+    // requests that were sent after them.
     return writes.concat(this.#serving.takeLinearizable(), this.#reads.takeAll());
   }
 
-  /** Takes back every request that has had no effect. Proposed writes fail, because this replica will not learn their outcome. */
+  /**
+   * Removes and returns every request that has had no effect. Proposed writes fail, because this replica will not learn
+   * their outcome.
+   */
   takeAll(): Rerouted[] {
     const items = this.proposals.takeUnproposed().concat(this.#serving.takeAll(), this.#reads.takeAll());
     this.proposals.fail();
     return items;
   }
 
-  /** Lifts the hold on proposals. It is called at the start of a tick, so that leader jobs may propose in that tick. */
+  /**
+   * Allows proposals again. It is called at the start of a tick, so that the leader's background jobs may propose in
+   * that tick.
+   */
   resume(): void {
     this.#holdUntilTick = false;
   }

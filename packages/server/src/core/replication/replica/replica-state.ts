@@ -13,7 +13,7 @@ import type { NodeServices, ReplicaView } from "./types.ts";
 
 /** What the state reports to its replica. */
 export interface StateEvents {
-  /** A flush has taken the state at this position, so an engine snapshot may be opened exactly there. */
+  /** A flush has captured the state at this position, so an engine snapshot may be opened exactly there. */
   onFrozen(applied: AppliedState): void;
   /** `releasable` has advanced. */
   onReleasable(): void;
@@ -59,8 +59,9 @@ export class ReplicaState implements KeyspaceOwner {
   }
 
   /**
-   * The WAL may drop the entries up to this index. The engine can lose the end of its own log without an error (see `EngineWatcher`),
-   * so only rows in SSTables count. A replica whose rows are corrupt keeps every entry that it has acknowledged since.
+   * The WAL may drop the entries up to this index. The engine can lose the end of its own log without an error (see
+   * `EngineWatcher`), so only rows in SSTables count. A corrupt replica keeps every entry after the point at which its
+   * rows were discarded.
    */
   get releasable(): Index {
     return this.space.corruption === undefined ? this.#inTables : (keptAfter(this.space) ?? this.#inTables);

@@ -45,7 +45,7 @@ export class Replica implements ReplicaView, StateEvents {
   electing = false;
   /** Why the replica has stopped, for example at an entry that it cannot decode. The node's other replicas continue. */
   stopped: SherdError | undefined;
-  /** The highest index that all members are known to have. The WAL keeps later entries for the slower ones. */
+  /** The highest index that all members are known to have. The WAL keeps later entries for the slower members. */
   heldByAll: Index = toIndex(0);
   /** How many configuration changes this process has applied. Together with the term it identifies the present configuration. */
   configurations = 0;
@@ -54,7 +54,7 @@ export class Replica implements ReplicaView, StateEvents {
   readonly #node: HostingNode;
   #state: ReplicaState;
   #lastLeader: ReplicaId = NO_REPLICA;
-  /** The ticket of a proposed configuration change that the Raft core has not answered yet. */
+  /** The id of a proposed configuration change that the Raft core has neither accepted nor dropped yet. */
   #changeTicket: number | undefined;
 
   constructor(node: HostingNode, space: Keyspace) {
@@ -117,12 +117,15 @@ export class Replica implements ReplicaView, StateEvents {
     return this.requests.wantsFeed;
   }
 
-  /** This new leader reads the engine to apply the entries of earlier terms, and its clients wait for that. */
+  /**
+   * True if this is a new leader that must read rows from the engine to apply the entries of earlier terms. Its clients
+   * wait meanwhile.
+   */
   get isAwaited(): boolean {
     return this.#state.applier.needsEngine && this.leads && this.machine.applied.term < this.term;
   }
 
-  /** The replica reads the engine for entries that none of its clients waits for. */
+  /** True if applying needs reads from the engine, and no client on this node waits for the result. */
   get mayWait(): boolean {
     return this.#state.applier.needsEngine && !this.leads && !this.requests.hasWritesInDoubt;
   }
@@ -159,15 +162,15 @@ export class Replica implements ReplicaView, StateEvents {
     this.transfers.tick();
     this.#state.tickJobs(nowMs);
     this.requests.tick(nowMs);
-    // The flush that made room in the store may have written other groups only, and then it has not woken this replica.
+    // Wake up in case the memtable was full. The flush that made room wakes only the replicas whose rows it wrote.
     if (!this.requests.isIdle || this.#state.applier.length > 0) this.wake();
   }
 
   // --- The Raft core
 
   /**
-   * Proposes a configuration change. The outcome shows only in the configuration. Delayed orders of the controller may arrive together,
-   * and then the first one counts.
+   * Proposes a configuration change, without reporting the outcome. It is ignored while another proposal of a change is
+   * pending, which happens when delayed requests of the membership controller arrive together.
    */
   reconfigure(change: Uint8Array): void {
     if (this.#changeTicket !== undefined) return;
@@ -187,7 +190,8 @@ export class Replica implements ReplicaView, StateEvents {
   }
 
   onRole(role: Role, leader: ReplicaId, term: Term): void {
-    // A new term counts as a loss even if this replica leads again, because the costs of its batches were estimated in the old term.
+    // A leader steps down on a new term even if it leads that term too, because the costs of its batches were estimated
+    // in the old term.
     const lost = this.role === Role.leader && (role !== Role.leader || term !== this.term);
     this.electing = leader === NO_REPLICA && (this.electing || term > this.term);
     if (leader !== NO_REPLICA && leader !== this.#lastLeader) {
@@ -287,8 +291,9 @@ export class Replica implements ReplicaView, StateEvents {
   }
 
   /**
-   * The WAL has no more room for the entries of a vote-only replica, and nothing else on this node holds them. So the replica must stop
-   * acknowledging entries. After a restart the gap at the start of its log shows the same.
+   * Stops a vote-only replica because the WAL has no more room for its entries. Nothing else on this node holds them,
+   * so the replica must stop acknowledging entries. After a restart it finds a gap at the start of its log, and stops
+   * again.
    */
   stopVoting(): void {
     const { applied, damage } = this;

@@ -36,8 +36,8 @@ export interface Request {
   /** Called exactly once, possibly inside the call that submits the request. */
   complete(reply: Reply): void;
   /**
-   * Implemented where order matters. The read is being tried again, so later requests may have taken effect before it.
-   * This is called any number of times before `complete`.
+   * Notifies the sender that this read is being retried, so that later requests may have run before it. It is called
+   * any number of times before `complete`. Only senders that keep their reads in order implement it.
    */
   retried?(): void;
   /** The client no longer waits for the reply, so a read is postponed instead of run. */
@@ -48,8 +48,8 @@ export interface Request {
    */
   postpone?(bytes: number): void;
   /**
-   * Implemented by forwarded requests, which are not rerouted. The request had no effect here, and its sender finds the
-   * leader again.
+   * Returns a forwarded request to the node that sent it, which then looks for the leader again. The request must have
+   * had no effect here. Only forwarded requests implement this, and they are never rerouted locally.
    */
   giveBack?(): void;
 }
@@ -62,7 +62,7 @@ export interface Rerouted {
   readonly arrivedMs: number;
 }
 
-/** What the parts of a replica use of their node. */
+/** The services of a node that the components of a replica use. */
 export interface NodeServices {
   readonly env: Env;
   readonly raft: RaftCore;
@@ -81,7 +81,10 @@ export interface NodeServices {
   /** Sends one message of a snapshot transfer to another replica of the group. */
   sendTransfer(group: GroupId, to: ReplicaId, bytes: Uint8Array): void;
   readonly transferLocks: {
-    /** A node sends one snapshot and receives one at a time. Returns false if another replica has the slot. */
+    /**
+     * A node sends at most one snapshot and receives at most one at a time. Returns false if another replica holds the
+     * lock.
+     */
     claim(direction: "send" | "receive", holder: TransferHolder): boolean;
     release(direction: "send" | "receive", holder: TransferHolder): void;
     /** The holder keeps the snapshot of an interrupted transfer open. The node keeps only one, so it closes any other. */
@@ -95,7 +98,7 @@ export interface TransferHolder {
   letGo(): void;
 }
 
-/** What the parts of a replica use of the replica itself. */
+/** The view of a replica that its components have. */
 export interface ReplicaView {
   readonly group: GroupId;
   readonly term: Term;

@@ -83,8 +83,9 @@ export function admitForward(
 }
 
 /**
- * A command that is marked as having keys anywhere in the shard may have them all in one slot, and may list another key
- * first. An EXEC with watched keys does that.
+ * Whether the slot that the sender named agrees with the slot that this node found for the keys. If the sender allowed
+ * any slots of the shard, only the shards must be equal: an EXEC with watched keys may name another slot than that of
+ * its first key.
  */
 const covers = (said: Slot, found: Slot, shardOf: ShardOf): boolean =>
   isInAnySlots(said) ? shardOf(hashSlotOf(said)) === shardOf(hashSlotOf(found)) : hashSlotOf(said) === found;
@@ -138,8 +139,8 @@ export class ForwardedRequest implements Request {
   complete(reply: Reply): void {
     const answer = { id: this.#id, reply, late: this.#late };
     const scriptCalls = this.#traced ? scriptCallsOf(reply) : undefined;
-    // A command of a session is not repeatable: its sender would take a notice to try again as proof that it has not
-    // run.
+    // Only a command without a session is repeatable. Flow control may replace a repeatable reply by a request to
+    // retry, and the sender of a session's command would take that as proof that the command has not run.
     this.#answer(
       this.#from,
       scriptCalls === undefined ? answer : { ...answer, scriptCalls },
@@ -165,9 +166,10 @@ export class ForwardedRequest implements Request {
 }
 
 /**
- * Replaces a command of a session that the leader rejects. A session's sequence numbers have no gaps, so the error goes
- * through the log under the command's number. After that no attempt of the command can take effect, as a definite error
- * promises. If an earlier attempt has taken effect, the reply is that attempt's.
+ * Stands in for a command that the leader rejects and that belongs to a session. A session's sequence numbers have no
+ * gaps, so the error goes through the log under the command's sequence number. This also guarantees that no other
+ * attempt of the command takes effect after the client has seen the error. If an earlier attempt has already taken
+ * effect, the client gets that attempt's reply instead.
  */
 export class Refusal implements Request {
   readonly spec: CommandSpec = REFUSE;

@@ -32,11 +32,11 @@ const UNDECIDED: ReadonlySet<string | undefined> = new Set([
 ]);
 
 interface Write extends Rerouted {
-  /** It is 0 until the write is first sent. */
+  /** The sequence number in the session, or 0 until the write is first sent. */
   sequence: number;
   /**
-   * The ids of the unanswered attempts, latest last. A slow leader may answer an early attempt, and the session makes
-   * that reply as good as any other.
+   * The ids of the attempts that have no reply yet, oldest first. A reply to any of them is valid, because the session
+   * deduplicates the attempts.
    */
   attempts: readonly number[];
   /** A leader has received an attempt and does not know its outcome. */
@@ -48,13 +48,13 @@ interface Write extends Rerouted {
 
 const mayTakeEffect = (write: Write): boolean => write.uncertain || write.attempts.length > 0;
 
-/** The unanswered writes to one shard, in order. */
+/** The writes to one shard that have no reply yet, in order, and the session in which they are sent. */
 interface Stream {
   readonly group: GroupId;
   session: number;
   /** The id of the request that opens the session, or 0. All attempts use the same id. */
   openingId: number;
-  /** That request has been sent to `target`. */
+  /** The request that opens the session has been sent to `target`. */
   opening: boolean;
   nextSequence: number;
   writes: Write[];
@@ -63,7 +63,7 @@ interface Stream {
   target: NodeId | undefined;
   /** When a message was last sent or a reply received. */
   activeMs: number;
-  /** When the latest write that has been answered was sent. */
+  /** The latest `sentMs` among the writes that have their reply. */
   answeredSentMs: number;
 }
 
@@ -72,8 +72,8 @@ type Waiting =
   | { readonly kind: "open"; readonly stream: Stream };
 
 /**
- * The limit for the arguments of all commands in flight. A link drops messages beyond its queue, and this much fits
- * with all headers.
+ * The limit for the arguments of all commands in flight. A link drops messages when its queue is full, so half of the
+ * queue is left for message headers.
  */
 const HELD_BYTES_MAX: number = PEER_QUEUE_BYTES_MAX / 2;
 const NO_SLOT = 0 as Slot;
@@ -82,10 +82,10 @@ const NO_SLOT = 0 as Slot;
  * Forwards the commands of this node's clients to the leaders on other nodes.
  *
  * Writes run in this node's session with the shard (Raft thesis, section 6.3). They are numbered, and each is applied
- * once and in order, however often it is sent. So when the leader is lost, all unanswered writes are simply sent again
- * to the next leader. The state machine answers those that have already run from the session, and refuses those that
- * have overtaken a lost one (`gap`). If this node becomes the leader itself, its own replica takes them in the same
- * way. Reads need no session: see `ForwardReads`.
+ * once and in order, however often it is sent. So when the leader is lost, all writes without a reply are simply sent
+ * again to the next leader. For a write that has already run, the state machine returns the stored reply. It rejects a
+ * write whose predecessor is missing (`SESSION_ERROR.gap`). If this node becomes the leader, it forwards the writes to
+ * itself. Reads need no session: see `ForwardReads`.
  */
 export class ForwardOut {
   readonly #dependencies: ForwardDependencies;
@@ -110,7 +110,7 @@ export class ForwardOut {
     return this.#held >= FORWARDS_INFLIGHT_MAX || this.#heldBytes >= HELD_BYTES_MAX;
   }
 
-  /** The requests that have no reply yet. */
+  /** The number of requests that have no reply yet. */
   get open(): number {
     return this.#held;
   }
@@ -154,7 +154,7 @@ export class ForwardOut {
     this.#onWritten(waiting.stream, waiting.write, answer);
   }
 
-  /** The node calls this once per event-loop iteration. */
+  /** Routes the reads again that other nodes have returned. The node calls this once per event-loop iteration. */
   returnGivenBack(): void {
     this.#reads.returnGivenBack();
   }
@@ -183,7 +183,8 @@ export class ForwardOut {
       this.retarget(stream.group);
     }
     this.#reads.tick();
-    // A Map with constant insertions and deletions is rebuilt now and then (docs/inside/speed.md).
+    // Copy the Map. V8 lets a long-lived Map with constant insertions and deletions slow down garbage collection
+    // (docs/inside/speed.md).
     this.#waiting = new Map(this.#waiting);
   }
 
@@ -270,7 +271,8 @@ export class ForwardOut {
       stream.nextSequence = 1;
       this.#pump(stream);
     } else {
-      // The refusal may come from a former leader. The node that has been asked since may still open the session.
+      // Keep waiting for this id. The error may come from a former leader, and a later attempt may still open the
+      // session.
       stream.target = undefined;
     }
   }
@@ -308,7 +310,7 @@ export class ForwardOut {
     write.request.complete(reply);
   }
 
-  /** Makes all unanswered writes go out again, from the first, to the node that leads by then. */
+  /** Marks all writes without a reply to be sent again, in order, to whichever node is the leader by then. */
   #rewind(stream: Stream): void {
     if (stream.sent > 0) mark("forward: unanswered writes sent again");
     stream.opening = false;
@@ -317,7 +319,8 @@ export class ForwardOut {
   }
 
   /**
-   * The session has gone without running this write. It runs writes in order, so the later ones have not run either.
+   * The session has ended without running `first`. A session runs writes in order, so the later ones have not run
+   * either. Marks them all as having had no effect.
    */
   #forgetFrom(stream: Stream, first: Write): void {
     for (const write of stream.writes.slice(stream.writes.indexOf(first))) {

@@ -44,7 +44,7 @@ export class Requests {
    * request.
    */
   #selfAnswers: ForwardReply[] = [];
-  /** When the latest traced request will have been answered. Undefined once that time has passed. */
+  /** The time by which every traced request will have its reply. Undefined once that time has passed. */
   #tracingUntilMs: number | undefined;
 
   constructor(
@@ -87,7 +87,10 @@ export class Requests {
     };
   }
 
-  /** A request that is open here may be traced (`Request.traced`), so scripts record the commands that they call. */
+  /**
+   * Whether a request in flight on this node may be traced (`Request.traced`). If so, scripts record the commands that
+   * they call.
+   */
   get isTracing(): boolean {
     return this.#tracingUntilMs !== undefined;
   }

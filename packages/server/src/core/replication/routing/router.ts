@@ -25,33 +25,42 @@ const TOO_MANY: Reply = { type: "error", kind: "CLUSTERDOWN", text: "Too many re
 const NOT_YET = "the newest level is not in force yet";
 
 /**
- * This node's relation to a shard. `unsettled`: it has led, and some of its proposals are in doubt. `lost`: the shard's
- * only replica is here and does not serve.
+ * The state of this node's replica of a shard.
+ * - `leader`, `follower`: the replica serves requests in that role. A candidate counts as a follower.
+ * - `inDoubt`: the replica was the leader, and does not know yet whether some of its proposals are committed.
+ * - `unavailable`: the replica is stopped or corrupt, and the shard has no other.
+ * - `absent`: this node has no replica of the shard, or none that serves requests.
  */
 type Standing = "leads" | "unsettled" | "follows" | "lost" | "absent";
 
 /**
  * The kinds of requests that are routed differently:
- * - `given`: forwarded by another node, or by this node to itself.
- * - `stale`: a read that any replica may serve.
- * - `write`: a write whose order the node has to keep.
- * - `behind`: such a write while earlier ones are in flight in this node's session with the shard.
- * - `free`: a request whose order the node does not have to keep.
+ * - `forwarded`: forwarded by another node, or by this node to itself.
+ * - `staleRead`: a read that any replica may serve.
+ * - `write`: a write whose order this node has to keep.
+ * - `nextWrite`: such a write, while earlier ones are in flight in this node's session with the shard.
+ * - `unordered`: a request whose order this node does not have to keep.
  */
 type Kind = "given" | "stale" | "write" | "behind" | "free";
 
 /**
- * `away` goes to the leader's node, by MOVED or by forwarding. `join` goes into this node's session, whichever node
- * leads. `back` returns the request to the node that forwarded it.
+ * Where a request goes:
+ * - `local`: to the local replica, which is the leader.
+ * - `localStale`: to the local replica, without a ReadIndex round.
+ * - `remote`: to the leader's node, by MOVED or by forwarding.
+ * - `session`: into this node's session with the shard, whichever node leads.
+ * - `return`: back to the node that forwarded it.
+ * - `fail`: nowhere, with CLUSTERDOWN.
+ * - `wait`: into the router's queue.
  */
 type Route = "here" | "stale" | "away" | "join" | "back" | "lost" | "wait";
 
 const ROUTES: Readonly<Record<Kind, Readonly<Record<Standing, Route>>>> = {
   given: { leads: "here", unsettled: "back", follows: "back", lost: "back", absent: "back" },
   stale: { leads: "here", unsettled: "stale", follows: "stale", lost: "lost", absent: "away" },
-  // Writes that were proposed here may have to be sent again, and must go first.
+  // Writes in doubt may have to be sent again, and a new write must not overtake them.
   write: { leads: "here", unsettled: "wait", follows: "away", lost: "lost", absent: "away" },
-  // The forwarded writes must be answered before later ones go directly to the local leader.
+  // The forwarded writes must have their replies before later writes go directly to the local leader.
   behind: { leads: "wait", unsettled: "join", follows: "join", lost: "join", absent: "join" },
   free: { leads: "here", unsettled: "away", follows: "away", lost: "lost", absent: "away" },
 };
@@ -94,8 +103,8 @@ export class Router {
   }
 
   /**
-   * Routes a write that this node has forwarded to itself because it has become the leader. Its session keeps its
-   * order. It must not queue behind other requests, because those may be waiting for its reply.
+   * Routes a forwarded write that this node has sent to itself, because it has become the leader. The write bypasses
+   * the queue, whose requests may be waiting for its reply. The session's sequence numbers keep it in order.
    */
   routeOwn(group: GroupId, request: Request, args: readonly Uint8Array[]): void {
     if (!this.#dispatch(group, request, args, this.#arrivals.nowMs())) request.giveBack?.();
@@ -255,12 +264,16 @@ const lostReply = ({ stopped, damage }: Replica): ErrorReply =>
   errorReply("CLUSTERDOWN", `The shard's only replica does not serve. ${(stopped ?? damage)?.message ?? ""}`);
 
 /**
- * Some replica of the shard might be unable to decode the write. Reads are never too new, because they are not logged.
+ * Whether the write needs a higher format level than the shard has, so that some replica might be unable to decode it.
+ * Reads are never too new, because they are not logged.
  */
 const isTooNew = ({ machine }: Replica, { spec, slot }: Request, args: readonly Uint8Array[]): boolean =>
   machine.level < LEVEL_NEWEST && spec.flags.includes("write") && levelOf(spec, slot, args) > machine.level;
 
-/** How a client's session is logged depends on the level, and a new leader may not have applied the entry that raised it. */
+/**
+ * Whether a write in a client's session must wait because the leader's format level may be outdated. The encoding of
+ * such a write depends on the level, and a new leader may not have applied the entry that raised the level.
+ */
 const mayNotKnowLevel = ({ machine, term }: Replica, { origin }: Request): boolean =>
   machine.level < LEVEL_3 && origin?.isFromClient === true && machine.applied.term !== term;
 
@@ -281,7 +294,7 @@ function refuse(request: Request, reply: Reply): void {
   else request.complete(reply);
 }
 
-/** A request without a session has no sequence number to consume, so its error is sent at once. */
+/** Rejects a command. In a session the error must go through the log (see `Refusal`). Otherwise it is sent at once. */
 function refuseAsLeader(replica: Replica, request: Request, error: ErrorReply): void {
   if (request.origin === undefined) return request.complete(error);
   const refusal = new Refusal(request, request.origin, error);

@@ -8,6 +8,6 @@
  * - Levels never decrease, and every step is idempotent.
  *
  * It does not: change how entries are applied (the state machine follows its group's level), or validate connections
- * (`peer/` does).
+ * (`transport/` does).
  */
 export { Upgrade } from "./upgrade.ts";

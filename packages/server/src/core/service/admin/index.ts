@@ -1,13 +1,13 @@
 /**
  * admin: the commands that report on or configure a node and its cluster: INFO, CONFIG, ACL, CLUSTER, COMMAND, SLOWLOG,
  * LATENCY, MEMORY and similar ones. There is one file for each command family. Replies are computed on request, from
- * `Sources`.
+ * `AdminSources`.
  *
  * Invariants
  * - A statistic that is not measured is omitted, or has the constant value that is true of sherd. It is never invented.
  * - No reply contains a password.
  *
- * It does not: handle connections. CLIENT, HELLO and the other commands that change or list them are in `client/`.
+ * It does not: handle connections. CLIENT, HELLO and the other commands that change or list them are in `connection/`.
  */
 import type { NodeHandlers } from "../../execution/commands/index.ts";
 import { aclHandlers } from "./acl.ts";

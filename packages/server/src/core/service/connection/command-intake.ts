@@ -44,12 +44,14 @@ import { ExecRequest, Transactions, WatchRequest } from "./transactions/index.ts
 export const CONNECTION_INFLIGHT_MAX = 1_024;
 /**
  * The maximum number of commands in flight on all connections together, which is as many as the node may forward. A
- * connection may have no more commands in flight than remain free, but always at least one, so a few busy clients
- * cannot starve the others.
+ * connection may start a command if it has none in flight, or fewer than the unused part of this limit. So a few busy
+ * clients cannot starve the others.
  */
 export const CONNECTIONS_INFLIGHT_MAX = 8_192;
 
-/** The number of arguments before the wrapped command: SHERD.ONCE and its three numbers. */
+/**
+ * The number of arguments before the wrapped command: SHERD.ONCE, the session, the sequence number and `ackedBelow`.
+ */
 const ONCE_ARGS = 4;
 
 /** A local command that waits until all earlier commands have their replies. */
@@ -202,7 +204,10 @@ export class CommandIntake {
     return spec === once ? this.#startOnce(once) : this.#checkAndStart(spec, 0, undefined);
   }
 
-  /** Handles SHERD.ONCE: parses the three numbers, and starts the wrapped command like any other. */
+  /**
+   * Handles SHERD.ONCE, which wraps a command in a client's session so that retries are deduplicated. Parses the
+   * session id and the sequence numbers, and starts the wrapped command like any other.
+   */
   #startOnce(spec: CommandSpec): boolean {
     const parser = this.#parser;
     const given = Array.from({ length: parser.argCount - 1 }, (_, at) => parser.arg(at + 1));
@@ -274,7 +279,8 @@ export class CommandIntake {
     this.#held = undefined;
     const refusal = this.#refusalSince(held);
     if (refusal !== undefined) {
-      // A later EXEC would otherwise wait for this WATCH's versions.
+      // A rejected WATCH must be cancelled, or a later EXEC would wait for ever for the key versions that it was to
+      // read.
       if (held instanceof WatchRequest) held.cancel();
       return this.#reject(held.spec, held.args, refusal);
     }
@@ -334,7 +340,7 @@ export class CommandIntake {
     if (spec.family === "transactions") return this.#transact(spec, args, origin);
     if (spec.family === "sessions") return this.#changeSession(spec, args);
     if (!this.#replies.empty || this.#shared.pause.holdsCommand(spec)) return this.#hold({ spec, args, origin });
-    // A command with an opcode does its work on the shards, not in its handler.
+    // Admission control is asked only for expensive work in the handler. A command with an opcode works on the shards.
     if (spec.opcode > 0 || !isExpensive(spec, this.#shared.pubsub)) return this.#runLocal(spec, args);
     return this.#runWhenAdmitted({ spec, args, origin }, () => this.#runLocal(spec, args));
   }

@@ -97,8 +97,8 @@ export class Connection extends Client implements ScheduledWork {
     this.activeMs = this.#shared.nowMs;
     this.inputBytes += chunk.length;
     this.#shared.inputBytes += chunk.length;
-    // Most waits end within the iteration, so only a client that keeps sending gets a backlog, and with it
-    // backpressure.
+    // Input that cannot be processed yet goes into the backlog, which pauses the socket when it is full. Most waits end
+    // within the iteration, so this happens only to a client that keeps sending.
     if (this.#waiting || this.backlog.bytes > 0) this.backlog.push(chunk);
     else this.parser.push(chunk);
     this.#run();
@@ -180,7 +180,8 @@ export class Connection extends Client implements ScheduledWork {
   }
 
   override onRetried(request: InFlightRequest): void {
-    // If this read is already overtaken, so are the reads after it, and no command has started since.
+    // A read that is marked as overtaken needs nothing more: the reads after it were marked with it, and no command has
+    // started since.
     if (this.closed || request.write || request.overtaken) return;
     this.replies.overtake(request);
     this.#schedule();
@@ -244,15 +245,18 @@ export class Connection extends Client implements ScheduledWork {
     else this.socket.pause();
   }
 
-  /** The backlog has moved into the parser, where its commands still wait for the node. */
+  /**
+   * Whether a paused socket must stay paused although its backlog has room. That is the case while the commands that
+   * have moved from the backlog into the parser still wait to start.
+   */
   #keepsPause(): boolean {
     return this.#paused && this.#waiting && !this.#isStalled();
   }
 
   /**
-   * A client is stalled if the node cannot end its wait. The socket of a blocked client must also be read to notice a
-   * disconnect, so that the element it waits for goes to another client. CLIENT PAUSE is not a stall, because it ends
-   * at a known time.
+   * A client is stalled if it waits for something outside the node's control: it does not read its replies, or it is in
+   * a blocking command. The socket of a blocked client must still be read to notice a disconnect, so that the element
+   * it waits for goes to another client. CLIENT PAUSE is not a stall, because it ends at a known time.
    */
   #isStalled(): boolean {
     return this.replies.isBackedUp || this.blockedBy !== undefined;

@@ -13,7 +13,10 @@ import type { NodeApi, Request } from "../../node/index.ts";
 import { type KeyspaceClient, keyspaceHandlers } from "../keyspace/index.ts";
 import { scatterGatherHandlers } from "./scatter-gather.ts";
 
-/** The route of a command that takes more than one request to one shard. Run it with `Dispatcher.handlers`. */
+/**
+ * The result of `route` for a command that needs several requests, such as a multi-shard or blocking command. The
+ * caller must run it with `Dispatcher.handlers`.
+ */
 export const USE_HANDLER = "handler";
 
 /** A request that remembers its estimated cost, so that a write that has to wait is estimated only once. */

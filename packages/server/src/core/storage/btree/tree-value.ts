@@ -22,7 +22,10 @@ export const HAS_EXPIRIES = 4;
  * `value-id.ts`.
  */
 export const HAS_EXCLUSIVE_ID = 8;
-/** The value has the page CLAIM_PAGE. `TreeValue.save` does not write this flag either. */
+/**
+ * The collection has stored the marker page CLAIM_PAGE (see `value-id.ts`). `TreeValue.save` does not write this flag
+ * either.
+ */
 export const HAS_CLAIM_PAGE = 16;
 export const CLAIM_PAGE = 0;
 /** The combined size of the id and the next page number. */
@@ -228,7 +231,7 @@ export function rootsOf(payload: Uint8Array): Root[] {
   return roots;
 }
 
-/** A copy of a head row with an id, whose next new page gets at least this number. */
+/** Returns a copy of the head row in which the next page number is at least `next`. The row must have an id. */
 export function withNextPage(payload: Uint8Array, next: number): Uint8Array {
   const copy = payload.slice();
   new DataView(copy.buffer).setUint32(9, Math.max(next, u32At(payload, 9)), true);
@@ -241,7 +244,8 @@ export const hasClaimPage = (payload: Uint8Array): boolean => ((payload[0] as nu
 export function valuePages(payload: Uint8Array): UnlinkedPage[] {
   const flags = payload[0] as number;
   if ((flags & HAS_PAGES) === 0) return [];
-  // Garbage collection deletes the first page last, so the id stays claimed until all other pages are gone.
+  // Garbage collection deletes the first page of this list last, so the id stays claimed until all other pages are
+  // gone.
   const pages: UnlinkedPage[] = hasClaimPage(payload)
     ? [{ page: CLAIM_PAGE, hasMore: false, hasOverflowPages: false }]
     : [];

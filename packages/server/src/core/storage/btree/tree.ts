@@ -21,9 +21,12 @@ import { inserting, replacing } from "./small-edits.ts";
 import { TreeBuilder } from "./tree-builder.ts";
 
 /**
- * A counted B+tree. An element has a fixed-length key, a variable-length tail and a value, and is ordered bytewise by
- * key and tail. The key of an inner entry is a lower bound of its subtree. The first entry's key is ignored, because
- * the parent holds that bound; leading children can therefore be unlinked without updating a key.
+ * A counted B+tree: each inner entry stores the number of elements in its subtree. An element has a fixed-length key, a
+ * variable-length suffix of the key (its tail) and a value. In a hash, these are the field's hash, the field and its
+ * value. Elements are ordered bytewise by key and tail.
+ *
+ * The key of an inner entry is a lower bound of its subtree. The first entry's key is ignored, because the parent holds
+ * that bound; leading children can therefore be unlinked without updating a key.
  */
 export class Tree extends TreeWithRemoval {
   /** Replaces the value of the current element. */

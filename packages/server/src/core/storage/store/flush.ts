@@ -8,7 +8,10 @@ import type { Frozen, Rows, StaleExpiry } from "./rows/rows.ts";
 import type { FieldExpiry } from "./types.ts";
 import type { BatchWriter, WriteJob } from "./write-queue.ts";
 
-/** Maintains the keyspace records when a flush writes a new generation of a database. */
+/**
+ * Maintains the keyspace records when a flush writes a new generation of a database. Clearing a database starts a new
+ * generation, whose rows are stored under a new id.
+ */
 export interface Generations {
   /** Writes the record of the new id, and marks the previous id as garbage. */
   put(batch: BatchWriter, frozen: FrozenDatabase): void;

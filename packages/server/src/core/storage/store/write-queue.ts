@@ -18,8 +18,8 @@ export interface WriteJob {
   /** Called when the batch is durable in the engine's WAL file number `log` (see `EngineWatcher`). */
   written(log: number): void;
   /**
-   * Set this if the node's WAL could not replay the batch. The batch is then flushed to an SSTable before `written` is
-   * called and before the next batch starts.
+   * Set this if the batch cannot be recovered by replaying the node's WAL. The batch is then flushed to an SSTable
+   * before `written` is called and before the next batch starts.
    */
   readonly needsTable?: boolean;
 }

@@ -21,7 +21,7 @@ export class GroupState {
    * needed even if the group has no entries.
    */
   newestSequence = 0;
-  /** The index up to which the store has flushed. No later entry is ever dropped. */
+  /** The applied index that the store has in SSTables. No later entry is ever dropped. */
   durable = 0;
   /** The first index that followers still need. */
   wanted = 0;

@@ -56,9 +56,14 @@ const LOG_PINNED_BYTES_MAX = 1024 * MIB;
  * replica acknowledges. Beyond this the replica stops, so that the node's other replicas keep their disk space.
  */
 const LOG_KEPT_BYTES_MAX = 1024 * MIB;
-/** After this long without a write, a seal frame marks the end of the WAL. */
+/**
+ * After this long without a write, a seal is written: an empty frame which proves that the frame before it is not torn.
+ */
 const LOG_SEAL_IDLE_MS = 1_000;
-/** The WAL is quiet, and frees unneeded disk space, if it takes longer than this to fill LOG_QUIET_SEGMENT_SHARE. */
+/**
+ * A WAL that takes longer than this to write LOG_QUIET_SEGMENT_SHARE of a segment counts as quiet, and frees unneeded
+ * disk space.
+ */
 const LOG_QUIET_MS = 30_000;
 /**
  * The share of a segment that a quiet WAL may write. A busier WAL would soon have to create the deleted files again.

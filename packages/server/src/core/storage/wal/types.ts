@@ -18,8 +18,8 @@ export interface LogHandler {
   /** Called once for each write that has run for LOG_WRITE_SLOW_MS. The handler should transfer leadership away. */
   onSlowWrite(runningMs: number): void;
   /**
-   * Called when these groups keep old segments from being recycled. The handler must flush the store and then call
-   * `release` again. If an idle group still holds a segment after that, the WAL rewrites the group's entries.
+   * Called when these groups keep old segments from being recycled. The handler must flush the store to SSTables and
+   * then call `release` again. If an idle group still holds a segment after that, the WAL rewrites the group's entries.
    */
   onPressure(groups: readonly GroupId[]): void;
 }
@@ -74,8 +74,8 @@ export interface Log {
   /** Removes the group from the WAL. */
   remove(group: GroupId, done: () => void): void;
   /**
-   * Starts to write the current frame. Call this at the end of each event-loop iteration. If a write is in flight, the
-   * frame is written as soon as that write completes.
+   * Starts to write the current frame. Call this once per event-loop iteration, after the Raft core has run. If a write
+   * is in flight, the frame is written as soon as that write completes.
    */
   flush(): void;
   /**
@@ -84,8 +84,8 @@ export interface Log {
    */
   read(group: GroupId, from: Index, to: Index, bytesMax: number, done: (entries: Entry[]) => void): void;
   /**
-   * Tells the WAL which entries it may drop. `durable` is the applied index that the store has flushed; no later entry
-   * is ever dropped. `wanted` is the first index that live followers still need; those entries are kept within
+   * Tells the WAL which entries it may drop. `durable` is the applied index that the store has in SSTables; no later
+   * entry is ever dropped. `wanted` is the first index that live followers still need; those entries are kept within
    * LOG_RETAINED_BYTES_MAX.
    */
   release(group: GroupId, durable: Index, wanted: Index): void;

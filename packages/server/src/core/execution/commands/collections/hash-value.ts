@@ -222,7 +222,8 @@ export class Hash extends Collection {
     const expiries = this.#expiryIndex();
     expiries.seek(expiryKey(this.context.nowMs + 1), EMPTY_BYTES);
     const expired = expiries.rank();
-    // A read that relies on its leader's clock has to wait until log time has passed the last expiry, too.
+    // `isUnexpired` is called for its side effect: if the field has expired only by the leader's clock, the reply is
+    // held back until log time has passed that expiry.
     if (expired > 0 && expiries.seekAt(expired - 1)) this.context.isUnexpired(expiryAt(expiries.key, 0));
     return expiries.seekAt(expired) ? expiryAt(expiries.key, 0) : 0;
   }

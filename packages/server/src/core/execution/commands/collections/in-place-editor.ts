@@ -20,7 +20,8 @@ export class InPlaceEditor extends CollectionReader {
    */
   begin(context: CommandContext, slot: Slot, key: Uint8Array): boolean {
     if (context.editRow === undefined || !this.find(context, slot, key)) return false;
-    // The slow path checks a collection with a legacy id and makes the id exclusive.
+    // An id from format level 2 may be shared by several collections. Only the slow path repairs that
+    // (`btree/value-id.ts`).
     if (hasLegacyId(this.head) && context.level >= LEVEL_3) return false;
     this.#slot = slot;
     this.#key = key;

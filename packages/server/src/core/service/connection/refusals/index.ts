@@ -6,7 +6,7 @@
  * - A rejected command has had no effect. If it may have been part of a transaction, the transaction is aborted.
  * - An ACL denial does not reveal which key or channel was denied.
  *
- * It does not: validate the arguments of individual commands (`command` does).
+ * It does not: validate the arguments of individual commands (`commands` does).
  */
 export { concernsKeys, NO_DATABASE_SELECTED, parseDatabase } from "./database.ts";
 export {

@@ -50,7 +50,8 @@ export class InFlightRequest extends ReplyEntry implements CostedRequest, TimedR
   /** The command has been counted in the statistics, or will be at the end of this event-loop iteration. */
   counted = false;
   /**
-   * An earlier read of the shard is being retried and may see a newer state, so this read must be repeated after it.
+   * An earlier read of the same shard is being retried, and may see a newer state than this read did. This read must
+   * therefore be repeated after the earlier one.
    */
   overtaken = false;
   /** The size of the reply that was dropped. It is defined while the read waits to be repeated. */

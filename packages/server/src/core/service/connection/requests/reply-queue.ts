@@ -248,8 +248,9 @@ export class ReplyQueue {
 
   #isTooLargeToBuffer(request: InFlightRequest): boolean {
     if (request.write) return false;
-    // Replies that wait for the oldest one do not count against it, because they are sent together with it. The oldest
-    // reply is also kept, however large, unless the client is paused: the read would be repeated immediately.
+    // The oldest reply is dropped only if the client already has too much unread output, because the read would
+    // otherwise be repeated immediately. The replies that wait for it are not counted, because they cannot be sent
+    // before it.
     const oldest = request === this.#first;
     const held = this.out.length + this.#pendingBytes + (oldest ? 0 : this.waitingBytes);
     if (held <= (oldest ? CONNECTION_OUTPUT_BYTES_PAUSE : 0)) return false;

@@ -31,7 +31,10 @@ export class ShardOrder {
     if (!write) this.#readWindow.completed(reply as Reply);
   }
 
-  /** Records a write that is part of a multi-shard command. No other command runs meanwhile, so it is not counted. */
+  /**
+   * Adds the shard to `written` for a write that is part of a multi-shard command. The write is not counted as in
+   * flight, because no other command of the client runs meanwhile.
+   */
   wrote(group: GroupId): void {
     this.#writes[group] ??= 0;
   }

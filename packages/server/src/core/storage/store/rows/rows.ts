@@ -62,7 +62,7 @@ export interface Frozen {
 export interface RowsOptions {
   /** Random seeds for the key hash, so that clients cannot provoke collisions. */
   readonly seeds: readonly [number, number];
-  /** A larger value is not cached if only its head was fetched. */
+  /** When only a row's metadata was requested, a value larger than this is not cached. */
   readonly headValueBytesMax: number;
   /** Beyond this size, the key index keeps no entries for rows that are not in memory. */
   readonly keyIndexBytesMax: number;
@@ -141,7 +141,7 @@ export class Rows {
     this.#evictor.onKeyIndexDropped();
   }
 
-  /** Returns the index of the row at word `at` of the block. */
+  /** Returns the key index that the row at word `at` of the block belongs to. */
   keyIndexOf(block: Block, at: number): KeyIndex {
     return this.#keyIndexes.of(block, at);
   }
@@ -407,8 +407,8 @@ export class Rows {
   }
 
   /**
-   * Adds a cold entry for the current key. The engine must have the key before it is next looked up. `hasExpiry` must
-   * be true if the row may have an expiry.
+   * Adds a cold entry, which says that the current key's row is only in the engine. The engine must have the key before
+   * it is next looked up. `hasExpiry` must be true if the row may have an expiry.
    */
   addCold(keyIndex: KeyIndex, slot: number, hasExpiry: boolean): void {
     this.find(keyIndex, slot);
