@@ -21,8 +21,8 @@ function written(story: Story): void {
   }
 }
 
-const votes = ({ id, machine }: Replica): boolean => {
-  const { voters, learners, votersOutgoing } = machine.applied.confState;
+const votes = ({ id, stateMachine }: Replica): boolean => {
+  const { voters, learners, votersOutgoing } = stateMachine.applied.confState;
   return voters.length === 3 && voters.includes(id) && learners.length + votersOutgoing.length === 0;
 };
 
@@ -30,7 +30,7 @@ const replicaAt = (story: Story, host: SimHost) => host.node?.replicaOf(story.gr
 
 function damage(story: Story, host: SimHost): void {
   host.process?.run(() => host.loseRows(story.world.random.stream("damage")));
-  story.waitUntil("it is noticed", () => replicaAt(story, host)?.damage !== undefined);
+  story.waitUntil("it is noticed", () => replicaAt(story, host)?.corruption !== undefined);
 }
 
 /** Writes and reads through every node, and what was seen fits together. */
@@ -58,7 +58,7 @@ test("a leader with corrupt rows transfers its leadership and stays a voter, als
 
   damaged.process?.crash("power");
   damaged.start();
-  story.waitUntil("it is back", () => replicaAt(story, damaged)?.damage !== undefined);
+  story.waitUntil("it is back", () => replicaAt(story, damaged)?.corruption !== undefined);
   story.waitUntil("one leads", () => story.leaders().length === 1);
 
   // Without its vote there is no majority.
@@ -131,9 +131,9 @@ test("a node is not ready until its rebuilt replica votes, so a rolling restart 
   damage(story, damaged);
   let unready = 0;
   story.waitUntil("the new one votes", () => {
-    const voters = replicaAt(story, story.leaders()[0] ?? damaged)?.machine.applied.confState.voters ?? [];
+    const voters = replicaAt(story, story.leaders()[0] ?? damaged)?.stateMachine.applied.confState.voters ?? [];
     const replica = replicaAt(story, damaged);
-    if (voters.length < 3 && replica?.damage === undefined) {
+    if (voters.length < 3 && replica?.corruption === undefined) {
       // The map that plans the new one may not have come yet.
       const knows = damaged.node?.map.shards[0]?.replicas.some(
         ({ node, replica: id }) => node === damaged.info.id && id !== old,
@@ -172,7 +172,7 @@ test("a corrupt replica of the meta group is rebuilt, whichever node leads the g
   const leads = ({ node }: SimHost): boolean => node?.replicaOf(META_GROUP)?.leads === true;
   const damaged = story.cluster.hosts.find(leads) as SimHost;
   const replica = damaged.node?.replicaOf(META_GROUP) as Replica;
-  damaged.process?.run(() => replica.space.discardRows(new SherdError("SHERD_STORE_DAMAGED", "A block.")));
+  damaged.process?.run(() => replica.keyspace.discardRows(new SherdError("SHERD_STORE_DAMAGED", "A block.")));
   story.waitUntil("another one votes and serves", () => {
     const next = damaged.node?.replicaOf(META_GROUP);
     return next !== undefined && next.id !== replica.id && next.serves && votes(next);

@@ -9,7 +9,7 @@ const ROUNDS = 20;
 
 /** How many keys each node has, by its own state: its replica is up to date. */
 const keysOf = (story: Story): (number | undefined)[] =>
-  story.cluster.hosts.map(({ node }) => node?.replicaOf(story.group)?.machine.keyspace.keys);
+  story.cluster.hosts.map(({ node }) => node?.replicaOf(story.group)?.stateMachine.keyspace.keys);
 
 /** The checkers compare the rows that every end of a process leaves with what the entries make. */
 test.each([11n, 12n, 13n])(

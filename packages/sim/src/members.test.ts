@@ -43,7 +43,7 @@ function isWhole(hosts: readonly SimHost[], copies: number): boolean {
       const here = node?.replicaOf(group);
       const planned = replicas.find((replica) => replica.node === info.id);
       if (here === undefined || planned === undefined) return here === planned;
-      const { voters, learners, votersOutgoing } = here.machine.applied.confState;
+      const { voters, learners, votersOutgoing } = here.stateMachine.applied.confState;
       return (
         here.id === planned.replica &&
         voters.length === replicas.length &&
@@ -141,7 +141,7 @@ test("a leader that gets the same membership change twice through delayed messag
   const story = new Story(33n);
   const leader = story.leader();
   const replica = leader.node?.replicaOf(story.group);
-  const voters = (): readonly number[] => replica?.machine.applied.confState.voters ?? [];
+  const voters = (): readonly number[] => replica?.stateMachine.applied.confState.voters ?? [];
   const other = voters().find((voter) => voter !== replica?.id) as ReplicaId;
   const change = encodeConfChange([{ kind: "remove", replica: other }]);
   leader.process?.run(() => {

@@ -231,8 +231,8 @@ export class Members {
         const planned = replicas.find((replica) => replica.node === info.id);
         if (node?.map.version !== map.version) return false;
         if (here === undefined || planned === undefined) return here === planned;
-        if (here.damage !== undefined) return false;
-        const { voters, learners, votersOutgoing } = here.machine.applied.confState;
+        if (here.corruption !== undefined) return false;
+        const { voters, learners, votersOutgoing } = here.stateMachine.applied.confState;
         const votes = voters.length === replicas.length && voters.includes(here.id);
         return here.id === planned.replica && votes && learners.length + votersOutgoing.length === 0;
       });

@@ -92,7 +92,7 @@ function keepOutside(random: Random, profile: Profile): Profile {
   const { log, raft } = profile.sizes;
   const sizes = {
     ...profile.sizes,
-    log: { ...log, lentBytesMin: bytesMin },
+    log: { ...log, zeroCopyBytesMin: bytesMin },
     raft: { ...raft, externalPayloadBytesMin: bytesMin },
   };
   return { ...profile, sizes };
@@ -113,7 +113,7 @@ function drawSessionLimits(random: Random): ClientSessionLimits {
 function drawTinyLimits(
   random: Random,
   calm: boolean,
-): Pick<Sizes, "sessions" | "command" | "lookBytes" | "pageRowsMax" | "admission"> {
+): Pick<Sizes, "sessions" | "command" | "clockCheckBytes" | "pageRowsMax" | "admission"> {
   return {
     sessions: {
       // An evicted session may still be in use, which is not acceptable in a run without faults.
@@ -140,7 +140,7 @@ function drawTinyLimits(
     },
     // These limits still admit the commands that the models check.
     command: { rowsMax: 16, valuesBytesMax: 24 * KIB, workBytesMax: 40 * KIB },
-    lookBytes: random.below(2) * 20 * KIB,
+    clockCheckBytes: random.below(2) * 20 * KIB,
   };
 }
 

@@ -229,7 +229,7 @@ class Watcher implements NodeWatcher {
     const { map } = node;
     for (const replica of node.replicas()) {
       if (replica.stopped !== undefined) continue;
-      this.#configurations.check(replica.group, replica.machine.applied, replica.damage !== undefined);
+      this.#configurations.check(replica.group, replica.stateMachine.applied, replica.corruption !== undefined);
       this.#rebuilt.sentSnapshots(replica.group, replica.transfers.counts.sent);
     }
     if (map !== this.#map) this.#agreement.ownership.check(this.#name, map);

@@ -128,10 +128,10 @@ function followersWithLearner(host: SimHost): Follower[] {
   // Skip a leaving node. The learner is about to replace its replicas, which get no snapshot.
   if (host.node?.map.membership?.leaving.some(({ node }) => node === host.info.id)) return [];
   const replicas = [...(host.node?.replicas() ?? [])].filter((replica) => {
-    const { voters, learners } = replica.machine.applied.confState;
+    const { voters, learners } = replica.stateMachine.applied.confState;
     return replica.group !== META_GROUP && !replica.leads && voters.includes(replica.id) && learners.length > 0;
   });
-  return replicas.map((replica) => ({ host, group: replica.group, confState: replica.machine.applied.confState }));
+  return replicas.map((replica) => ({ host, group: replica.group, confState: replica.stateMachine.applied.confState }));
 }
 
 function straggle(context: FaultContext, follower: Follower): void {
@@ -157,7 +157,7 @@ function straggle(context: FaultContext, follower: Follower): void {
 function hasMovedOn({ node }: SimHost, group: GroupId, last: number): boolean {
   const replica = node?.replicaOf(group);
   if (node === undefined || replica?.leads !== true) return false;
-  return replica.machine.applied.confState.learners.length === 0 && node.log.first(group) > last + 1;
+  return replica.stateMachine.applied.confState.learners.length === 0 && node.log.first(group) > last + 1;
 }
 
 /**

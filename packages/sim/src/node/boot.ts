@@ -202,7 +202,7 @@ export class Boot {
           sessions: sizes.sessions,
           clientSessions: sizes.clientSessions,
           command: sizes.command,
-          lookBytes: sizes.lookBytes,
+          clockCheckBytes: sizes.clockCheckBytes,
           warmedFromKeys: 0,
         },
         admissionLimits: sizes.admission,

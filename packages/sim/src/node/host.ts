@@ -36,7 +36,7 @@ export interface Sizes {
   readonly admission?: AdmissionLimits;
   readonly command?: CommandLimits;
   /** The amount of work after which a replica that applies an entry checks whether its time slice is over. */
-  readonly lookBytes?: number;
+  readonly clockCheckBytes?: number;
   /** The maximum number of rows that one read of an engine snapshot returns. */
   readonly pageRowsMax?: number;
 }

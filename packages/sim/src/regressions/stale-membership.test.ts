@@ -87,7 +87,7 @@ function leaveBehind(story: Story, stall: Stall, group: GroupId): void {
   write(story, n1, 2);
   separate(story, n3, [n1, n2, n4]);
   story.world.run(story.world.nowMs + 30_000, () => !n1.node!.map.nodes.has(n2.info.id));
-  expect(n4.node!.replicaOf(group)!.machine.applied.confState).toMatchObject({ learners: [], votersOutgoing: [] });
+  expect(n4.node!.replicaOf(group)!.stateMachine.applied.confState).toMatchObject({ learners: [], votersOutgoing: [] });
   write(story, n1, 200);
   story.waitUntil("the log is compacted", () => n1.node!.log.first(group) > n3.node!.log.last(group) + 1);
 }

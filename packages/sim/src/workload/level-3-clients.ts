@@ -30,7 +30,7 @@ abstract class Level3Client extends Caller {
     for (const { node, store } of this.#hosts) {
       const group = node?.shardOf(keysSlot);
       const replica = group === undefined ? undefined : node?.replicaOf(group);
-      if (replica?.leads !== true || replica.machine.level < LEVEL_3) continue;
+      if (replica?.leads !== true || replica.stateMachine.level < LEVEL_3) continue;
       const rows = store?.keyspaces.find((space) => space.group === group)?.systemNames(Sessions.rowPrefix) ?? [];
       this.#isJudged = true;
       return this.commands(rows.map((name) => name.slice(Sessions.rowPrefix.length)));

@@ -2,8 +2,8 @@ import type { NodeId } from "../base/index.ts";
 
 /**
  * Best-effort messaging between nodes, addressed by node id. Messages may be lost and, across a reconnection, arrive
- * late or out of order, but they are never truncated or altered. `transport/` implements this on byte streams. The simulator
- * may replace it to reorder and drop messages.
+ * late or out of order, but they are never truncated or altered. `transport/` implements this on byte streams. The
+ * simulator may replace it to reorder and drop messages.
  */
 export interface PeerLinks {
   /**

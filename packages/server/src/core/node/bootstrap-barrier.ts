@@ -15,9 +15,9 @@ export const GRACE_PERIOD_MS = 5_000;
  *
  * The barrier exists because a wiped directory looks like a new one. Its node could vote twice in a term, and would be
  * counted as holding entries that it has lost. Several such nodes could even bootstrap a second cluster beside the one
- * that continued without them. A node that knew the old directory rejects the new one (`transport/`), but some nodes may be
- * down, and others may never have seen the old directory. `contactsNeeded` is the number of handshakes that covers both
- * cases.
+ * that continued without them. A node that knew the old directory rejects the new one (`transport/`), but some nodes
+ * may be down, and others may never have seen the old directory. `contactsNeeded` is the number of handshakes that
+ * covers both cases.
  */
 export class BootstrapBarrier {
   readonly #self: NodeId;

@@ -87,14 +87,14 @@ export class EventLoop {
     const { env, raft, raftEvents, log, store, links, admission, scheduler, host, requests, hints } = this.#deps;
     const startedMs = env.monotonicMs();
     if (this.#ticks.take()) this.#processTick();
-    requests.takeBack();
-    scheduler.feed();
+    requests.beginIteration();
+    scheduler.submitToRaft();
     let more = true;
     for (let round = 0; more && round < EXEC_ROUNDS_MAX; round += 1) more = raft.exec(raftEvents);
     if (more) env.requestIteration();
     log.flush();
     links.flush();
-    scheduler.work();
+    scheduler.applyAndServe();
     admission.runIteration();
     store.runIteration();
     // Hints carry the map's version, so other nodes fetch a new map now instead of after the next periodic hints.
@@ -102,7 +102,7 @@ export class EventLoop {
     for (const listener of this.#endListeners) listener();
     // Applying may have produced replies to forwarded requests. They must not wait for the next iteration.
     links.flush();
-    requests.pumpReplies();
+    requests.endIteration();
     this.iterations.recordMs(env.monotonicMs() - startedMs);
   }
 

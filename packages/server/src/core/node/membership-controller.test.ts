@@ -102,9 +102,17 @@ class World {
   /** Adds a local leader. `applied` is the term of the last entry that it has applied. */
   lead(group: GroupId, applied = 5): void {
     const confState = { voters: [replicaId(1)], learners: [], votersOutgoing: [] };
-    const machine = { applied: { term: term(applied), confState } };
+    const stateMachine = { applied: { term: term(applied), confState } };
     const reconfigure = (): void => void (this.reconfigured += 1);
-    const replica = { group, id: replicaId(1), leads: true, term: term(5), configurations: 0, machine, reconfigure };
+    const replica = {
+      group,
+      id: replicaId(1),
+      leads: true,
+      term: term(5),
+      configurations: 0,
+      stateMachine,
+      reconfigure,
+    };
     this.replicas.set(group, replica as unknown as Replica);
   }
 

@@ -152,7 +152,7 @@ export class MembershipController {
   /** Returns none at format level 1, because release 0.1.0 can neither decode the report nor act on it. */
   #corruptReplicas(): ReplicaId[] {
     if (this.#deps.upgrade.levels.least === LEVEL_1) return [];
-    return [...this.#deps.replicas.values()].filter(({ damage }) => damage !== undefined).map(({ id }) => id);
+    return [...this.#deps.replicas.values()].filter(({ corruption }) => corruption !== undefined).map(({ id }) => id);
   }
 
   #ownReports(): GroupReport[] {
@@ -166,7 +166,7 @@ export class MembershipController {
 
   #reportOf(replica: Replica): GroupReport {
     const { group, id, term, configurations } = replica;
-    const { voters, learners, votersOutgoing } = replica.machine.applied.confState;
+    const { voters, learners, votersOutgoing } = replica.stateMachine.applied.confState;
     const previousLast = this.#lastIndexAtReport.get(group);
     this.#lastIndexAtReport.set(group, this.#deps.log.last(group));
     const progress = this.#deps.raft.progress(group);
@@ -216,7 +216,8 @@ export class MembershipController {
 }
 
 /** Until a leader has applied an entry of its own term, its map or its group's configuration may be out of date. */
-const isEstablishedLeader = ({ leads, machine, term }: Replica): boolean => leads && machine.applied.term === term;
+const isEstablishedLeader = ({ leads, stateMachine, term }: Replica): boolean =>
+  leads && stateMachine.applied.term === term;
 
 /** A term has one leader, so the counts of configuration changes in reports of the same term are comparable. */
 const isLater = (one: GroupReport, other: GroupReport): boolean =>

@@ -30,7 +30,7 @@ beforeEach(() => {
     env: { requestIteration: () => {}, monotonicMs: () => 0 },
     complaints: { log: () => (warned += 1) },
     raft: { step: take },
-    requests: { onForward: take, onAnswer: take },
+    requests: { onForward: take, onReply: take },
     map: { receive: take, sendTo: take },
     replicas: new Map([[GROUP, replica]]),
   } as unknown as PeerEventsDependencies;

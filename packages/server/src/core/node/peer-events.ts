@@ -106,7 +106,7 @@ export class PeerEvents implements PeerLinksHandler {
       case MessageTag.forward:
         return deps.requests.onForward(from, message.forward);
       case MessageTag.forwardReply:
-        return deps.requests.onAnswer(message.answer);
+        return deps.requests.onReply(message.answer);
       case MessageTag.hints:
         deps.map.peerHas(from, message.hints.mapVersion);
         deps.upgrade.heard(from, message.hints.levels);

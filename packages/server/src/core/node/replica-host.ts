@@ -74,17 +74,17 @@ export class ReplicaHost implements HostingNode {
   }
 
   /** Starts a replica. `start` is the Raft state that was recovered from the log and the store. */
-  open(space: Keyspace, start: GroupStart): void {
+  open(keyspace: Keyspace, start: GroupStart): void {
     const { replicas, persists, raftEvents } = this.#deps;
-    const replica = new Replica(this, space);
+    const replica = new Replica(this, keyspace);
     // The Raft core reports only changes of the term.
     replica.term = start.hardState.term;
     const persist = new PersistQueue(replica, this.raft, this.log, start.hardState, (group, messages) => {
       for (const message of messages) raftEvents.onMessage(group, message);
       this.env.requestIteration();
     });
-    replicas.set(space.group, replica);
-    persists.set(space.group, persist);
+    replicas.set(keyspace.group, replica);
+    persists.set(keyspace.group, persist);
     this.raft.open(start);
     replica.opened();
     this.env.requestIteration();
@@ -149,11 +149,11 @@ export class ReplicaHost implements HostingNode {
     this.env.requestIteration();
   }
 
-  createStateMachine(space: Keyspace): StateMachine {
-    if (space.corruption !== undefined) return new VoteOnlyStateMachine(space);
-    if (space.group === META_GROUP) return new MetaStateMachine(space, (map) => this.#onMapApplied(map));
+  createStateMachine(keyspace: Keyspace): StateMachine {
+    if (keyspace.corruption !== undefined) return new VoteOnlyStateMachine(keyspace);
+    if (keyspace.group === META_GROUP) return new MetaStateMachine(keyspace, (map) => this.#onMapApplied(map));
     const { map, requests, commandOf } = this.#deps;
-    return new ShardStateMachine(this.env, space, commandOf, this.keyspaceCounts, this.#options.shardLimits, {
+    return new ShardStateMachine(this.env, keyspace, commandOf, this.keyspaceCounts, this.#options.shardLimits, {
       engine: this.#options.scripts,
       shardOf: (slot: Slot) => map.shardOf(slot),
       onEffect: (effect) => this.#onScriptEffect(effect),

@@ -50,7 +50,7 @@ export class ReplicaReconciler {
       const planned = members.find(({ node }) => node === self);
       if (planned === undefined) continue;
       // A replica that has rows but is not running is waiting at the `BootstrapBarrier`.
-      const isAtBarrier = store.keyspaces.some((space) => space.group === group);
+      const isAtBarrier = store.keyspaces.some((keyspace) => keyspace.group === group);
       if (!isAtBarrier) this.#create(group, planned.replica);
     }
   }
@@ -59,13 +59,13 @@ export class ReplicaReconciler {
     const { store, map, env } = this.#deps;
     this.#busy.add(group);
     const rows = group === META_GROUP ? waitingMetaRows(map.current) : waitingSystemRows();
-    store.createKeyspace(group, replica, rows, (space) =>
+    store.createKeyspace(group, replica, rows, (keyspace) =>
       // The replica's votes and entries go to the write-ahead log, but its creation does not and could not be replayed.
       // So the store must be flushed to SSTables before the replica starts.
       store.flushToTables(() => {
         this.#busy.delete(group);
         env.log("info", "replica created", { group, replica });
-        this.#deps.host.open(space, emptyGroupStart(group, replica));
+        this.#deps.host.open(keyspace, emptyGroupStart(group, replica));
       }),
     );
     env.requestIteration();
@@ -77,11 +77,11 @@ export class ReplicaReconciler {
    */
   #remove(replica: Replica): void {
     const { log, store, env } = this.#deps;
-    const { group, space } = replica;
+    const { group, keyspace } = replica;
     this.#busy.add(group);
-    if (replica.damage !== undefined) this.corruptReplicasRemoved += 1;
+    if (replica.corruption !== undefined) this.corruptReplicasRemoved += 1;
     this.#deps.host.close(replica);
-    log.remove(group, () => store.dropKeyspace(space, () => this.#busy.delete(group)));
+    log.remove(group, () => store.dropKeyspace(keyspace, () => this.#busy.delete(group)));
     env.requestIteration();
   }
 }

@@ -15,11 +15,11 @@ class World {
   replica(name: string, passes = 1) {
     let left = passes;
     const replica = {
-      wantsFeed: false,
-      isAwaited: false,
-      mayWait: false,
-      feed: () => {},
-      work: (): boolean => {
+      wantsToSubmit: false,
+      isLeaderCatchingUp: false,
+      mayDeferApplying: false,
+      submitToRaft: () => {},
+      applyAndServe: (): boolean => {
         this.worked.push(name);
         left -= 1;
         if (left > 0) this.awake.wake(replica);
@@ -32,8 +32,8 @@ class World {
   /** Runs an iteration, and returns the replicas that ran in it. */
   pass(): string[] {
     this.worked.length = 0;
-    this.awake.feed();
-    this.awake.work();
+    this.awake.submitToRaft();
+    this.awake.applyAndServe();
     return [...this.worked];
   }
 }
@@ -56,24 +56,24 @@ test("replicas that miss an iteration because its time is used up run first in t
 
 test("a replica that the Raft core wakes runs in the same iteration", () => {
   const world = new World();
-  world.awake.feed();
+  world.awake.submitToRaft();
   world.awake.wake(world.replica("a"));
   expect(world.passes).toBe(0);
-  world.awake.work();
+  world.awake.applyAndServe();
   expect(world.worked).toEqual(["a"]);
 });
 
 test.each(["has caught up", "takes too long"])("followers defer to a new leader until it %s", (end) => {
   const world = new World();
   const [leader, follower, other] = [world.replica("leader"), world.replica("follower"), world.replica("other")];
-  leader.isAwaited = true;
-  follower.mayWait = true;
+  leader.isLeaderCatchingUp = true;
+  follower.mayDeferApplying = true;
   world.awake.wake(leader);
   world.pass();
   for (const replica of [follower, other, leader]) world.awake.wake(replica);
   expect(world.pass()).toEqual(["other", "leader"]);
   expect(world.pass()).toEqual([]);
-  if (end === "has caught up") leader.isAwaited = false;
+  if (end === "has caught up") leader.isLeaderCatchingUp = false;
   else world.nowMs += LEADERS_FIRST_MS_MAX;
   expect(world.pass()).toEqual(["follower"]);
 });

@@ -4,7 +4,10 @@ import type { Replica } from "../replication/replica/index.ts";
 /** The maximum time for which followers defer applying in favour of new leaders. */
 export const LEADERS_FIRST_MS_MAX = 5_000;
 
-type Schedulable = Pick<Replica, "feed" | "work" | "wantsFeed" | "isAwaited" | "mayWait">;
+type Schedulable = Pick<
+  Replica,
+  "submitToRaft" | "applyAndServe" | "wantsToSubmit" | "isLeaderCatchingUp" | "mayDeferApplying"
+>;
 
 /** Tracks the replicas that have work to do, and runs them in an event-loop iteration. */
 export class ReplicaScheduler {
@@ -19,12 +22,12 @@ export class ReplicaScheduler {
    * New leaders that are still applying their backlog. They have priority over followers for reads from the storage
    * engine, because a shard serves requests as soon as its leader has caught up.
    */
-  readonly #awaited: Set<Schedulable> = new Set();
+  readonly #newLeaders: Set<Schedulable> = new Set();
   /**
    * When the priority of new leaders ends. It must end, because the entries that followers have not applied stay in
    * memory, and a leader may be waiting for memory that followers have pinned.
    */
-  #awaitedUntilMs = 0;
+  #priorityUntilMs = 0;
 
   constructor(env: Pick<Env, "requestIteration" | "monotonicMs">) {
     this.#env = env;
@@ -36,16 +39,16 @@ export class ReplicaScheduler {
   }
 
   /** Passes the replicas' queued proposals and reads to the Raft core. Called at the start of an iteration. */
-  feed(): void {
+  submitToRaft(): void {
     this.#collecting = true;
-    for (const replica of this.#runnable) replica.feed();
+    for (const replica of this.#runnable) replica.submitToRaft();
   }
 
   /**
    * Lets the replicas apply committed entries and reply. Once a replica has used up the iteration's time slice, the
    * remaining replicas are deferred, and run first in the next iteration.
    */
-  work(): void {
+  applyAndServe(): void {
     const runnable = this.#runnable;
     this.#runnable = new Set();
     this.#collecting = false;
@@ -53,24 +56,24 @@ export class ReplicaScheduler {
     const leadersFirst = this.#leadersFirst();
     let isOutOfTime = false;
     for (const replica of runnable) {
-      if (isOutOfTime || (leadersFirst && replica.mayWait)) later.push(replica);
+      if (isOutOfTime || (leadersFirst && replica.mayDeferApplying)) later.push(replica);
       else {
-        isOutOfTime = replica.work();
-        if (replica.isAwaited) this.#await(replica);
-        if (replica.wantsFeed) this.wake(replica);
+        isOutOfTime = replica.applyAndServe();
+        if (replica.isLeaderCatchingUp) this.#prioritize(replica);
+        if (replica.wantsToSubmit) this.wake(replica);
       }
     }
     if (later.length > 0) this.#runnable = new Set([...later, ...this.#runnable]);
   }
 
-  #await(leader: Schedulable): void {
-    if (this.#awaited.size === 0) this.#awaitedUntilMs = this.#env.monotonicMs() + LEADERS_FIRST_MS_MAX;
-    this.#awaited.add(leader);
+  #prioritize(leader: Schedulable): void {
+    if (this.#newLeaders.size === 0) this.#priorityUntilMs = this.#env.monotonicMs() + LEADERS_FIRST_MS_MAX;
+    this.#newLeaders.add(leader);
   }
 
   #leadersFirst(): boolean {
-    if (this.#awaited.size === 0) return false;
-    for (const leader of this.#awaited) if (!leader.isAwaited) this.#awaited.delete(leader);
-    return this.#awaited.size > 0 && this.#env.monotonicMs() < this.#awaitedUntilMs;
+    if (this.#newLeaders.size === 0) return false;
+    for (const leader of this.#newLeaders) if (!leader.isLeaderCatchingUp) this.#newLeaders.delete(leader);
+    return this.#newLeaders.size > 0 && this.#env.monotonicMs() < this.#priorityUntilMs;
   }
 }

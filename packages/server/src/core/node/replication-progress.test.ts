@@ -12,7 +12,8 @@ function heldWith(done: number): ReplicationProgress | undefined {
   const command = createProgressCommand({
     raft: { progress: () => [at(leader, 12), at(follower, 11), at(behind, 4)] as ReturnType<RaftCore["progress"]> },
     shardOf: () => groupId(1),
-    replicaOf: () => ({ id: leader, machine: { applied: { index: index(10), done } } }) as unknown as Replica,
+    replicaOf: () =>
+      ({ id: leader, stateMachine: { applied: { index: index(10), commandsApplied: done } } }) as unknown as Replica,
   });
   return decodeProgress(command.run?.({} as CommandContext, slot(0), []) as Reply);
 }

@@ -48,7 +48,7 @@ export function createProgressCommand(deps: ProgressDependencies): CommandSpec {
       const all = deps.raft.progress(group);
       const own = all.find(({ peer }) => peer === replica.id)?.matched ?? 0;
       const others = all.filter(({ peer }) => peer !== replica.id).map(({ matched }) => matched);
-      const { index, done } = replica.machine.applied;
+      const { index, commandsApplied: done } = replica.stateMachine.applied;
       // The commands of an entry are acknowledged one by one, so a partly applied entry has to be included.
       const applied = done > 0 ? index + 1 : index;
       return { type: "array", items: [applied, own, ...others].map(integer) };

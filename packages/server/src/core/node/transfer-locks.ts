@@ -21,7 +21,7 @@ export class TransferLocks {
    * may do so, because an open snapshot keeps overwritten rows on disk.
    */
   holdsSnapshot(replica: TransferHolder): void {
-    if (this.#interrupted !== replica) this.#interrupted?.letGo();
+    if (this.#interrupted !== replica) this.#interrupted?.closeKeptSnapshot();
     this.#interrupted = replica;
   }
 

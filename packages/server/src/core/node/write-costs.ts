@@ -25,7 +25,7 @@ export interface WriteCostsDependencies {
   shardOf(slot: Slot): GroupId | undefined;
   replicaOf(
     group: GroupId,
-  ): { readonly machine: { readonly keyspace: Pick<StateMachine["keyspace"], "lengthOf"> } } | undefined;
+  ): { readonly stateMachine: { readonly keyspace: Pick<StateMachine["keyspace"], "lengthOf"> } } | undefined;
 }
 
 interface Grown {
@@ -85,7 +85,7 @@ export class WriteCosts implements FutureLengths {
   longest(slot: Slot, key: Uint8Array): number {
     const group = this.#dependencies.shardOf(slot);
     const replica = group === undefined ? undefined : this.#dependencies.replicaOf(group);
-    const known = replica?.machine.keyspace.lengthOf(slot, key) ?? 0;
+    const known = replica?.stateMachine.keyspace.lengthOf(slot, key) ?? 0;
     return this.#grown.size === 0 ? known : Math.max(known, this.#grownLately(latin1(key)));
   }
 

@@ -31,7 +31,9 @@ export type ShardCommand = ClientCommand &
     readonly parse?: (args: readonly Uint8Array[]) => unknown;
   };
 
-/** A command that the client's node handles itself. `connection/handlers/local-commands.ts` finds its handler by name. */
+/**
+ * A command that the client's node handles itself. `connection/handlers/local-commands.ts` finds its handler by name.
+ */
 export type NodeCommand = ClientCommand &
   Optional<"complexity" | "keys" | "keyUses" | "replies" | "channels" | "waits"> & {
     readonly opcode?: never;

@@ -20,10 +20,10 @@ import {
   ZERO,
 } from "./types.ts";
 
-type Answer = Reply | typeof NOT_RESIDENT;
+type HandlerResult = Reply | typeof NOT_RESIDENT;
 
 /** Runs SET with options. This is a separate function so that plain SET allocates nothing for options. */
-function setWithOptions(context: CommandContext, slot: Slot, args: readonly Uint8Array[]): Answer {
+function setWithOptions(context: CommandContext, slot: Slot, args: readonly Uint8Array[]): HandlerResult {
   const key = args[0] as Uint8Array;
   const row = context.head(slot, key);
   if (row === undefined) return NOT_RESIDENT;
@@ -31,16 +31,16 @@ function setWithOptions(context: CommandContext, slot: Slot, args: readonly Uint
   if (options === undefined) return SYNTAX_ERROR;
   let expiresAtMs = options.keepTtl && row !== null ? row.expiresAtMs : 0;
   if (options.form !== undefined) {
-    const end = expiryOf("set", options.form, options.time as Uint8Array, context.nowMs);
-    if (typeof end !== "number") return end;
-    expiresAtMs = end;
+    const expiry = expiryOf("set", options.form, options.time as Uint8Array, context.nowMs);
+    if (typeof expiry !== "number") return expiry;
+    expiresAtMs = expiry;
   }
   let before: Reply | undefined;
   if (options.get) {
-    const whole = context.get(slot, key);
-    if (whole === undefined) return NOT_RESIDENT;
-    if (!isString(whole)) return WRONG_TYPE;
-    before = bulkOf(whole);
+    const rowWithValue = context.get(slot, key);
+    if (rowWithValue === undefined) return NOT_RESIDENT;
+    if (!isString(rowWithValue)) return WRONG_TYPE;
+    before = bulkOf(rowWithValue);
   }
   if (row === null ? options.xx : options.nx) return before ?? NIL;
   putString(context, slot, key, args[1] as Uint8Array, expiresAtMs);
@@ -51,8 +51,8 @@ function checkSetOptions(args: readonly Uint8Array[]): Reply | undefined {
   const options = stringOptions("set", args);
   if (options === undefined) return SYNTAX_ERROR;
   if (options.form === undefined) return undefined;
-  const end = expiryOf("set", options.form, options.time as Uint8Array, 0);
-  return typeof end === "number" ? undefined : end;
+  const expiry = expiryOf("set", options.form, options.time as Uint8Array, 0);
+  return typeof expiry === "number" ? undefined : expiry;
 }
 
 function hasGetOption(args: readonly Uint8Array[]): boolean {
@@ -64,21 +64,21 @@ function hasGetOption(args: readonly Uint8Array[]): boolean {
 function setWithExpiry(name: string, form: ExpireForm): Pick<ShardCommand, "check" | "run"> {
   return {
     check(args) {
-      const end = expiryOf(name, form, args[1] as Uint8Array, 0);
-      return typeof end === "number" ? valueTooLong(args[2] as Uint8Array) : end;
+      const expiry = expiryOf(name, form, args[1] as Uint8Array, 0);
+      return typeof expiry === "number" ? valueTooLong(args[2] as Uint8Array) : expiry;
     },
     run(context, slot, args) {
       const key = args[0] as Uint8Array;
       if (context.exists(slot, key) === undefined) return NOT_RESIDENT;
-      const end = expiryOf(name, form, args[1] as Uint8Array, context.nowMs);
-      if (typeof end !== "number") return end;
-      putString(context, slot, key, args[2] as Uint8Array, end);
+      const expiry = expiryOf(name, form, args[1] as Uint8Array, context.nowMs);
+      if (typeof expiry !== "number") return expiry;
+      putString(context, slot, key, args[2] as Uint8Array, expiry);
       return OK;
     },
   };
 }
 
-function getAndSetExpiry(context: CommandContext, slot: Slot, args: readonly Uint8Array[]): Answer {
+function getAndSetExpiry(context: CommandContext, slot: Slot, args: readonly Uint8Array[]): HandlerResult {
   const key = args[0] as Uint8Array;
   const row = context.get(slot, key);
   if (row === undefined) return NOT_RESIDENT;
@@ -90,9 +90,9 @@ function getAndSetExpiry(context: CommandContext, slot: Slot, args: readonly Uin
   if (options.persist) expiresAtMs = 0;
   if (options.form !== undefined) {
     // The time is validated only here, because Redis does not report an invalid time for a missing key.
-    const end = expiryOf("getex", options.form, options.time as Uint8Array, context.nowMs);
-    if (typeof end !== "number") return end;
-    expiresAtMs = end;
+    const expiry = expiryOf("getex", options.form, options.time as Uint8Array, context.nowMs);
+    if (typeof expiry !== "number") return expiry;
+    expiresAtMs = expiry;
   }
   if (expiresAtMs !== row.expiresAtMs) putString(context, slot, key, row.payload, expiresAtMs);
   return bulkOf(row);

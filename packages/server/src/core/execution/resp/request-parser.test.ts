@@ -42,7 +42,7 @@ function drain(parser: RequestParser): Found[] {
     if (parsed === Parsed.command) {
       found.push(Array.from({ length: parser.argCount }, (_, i) => latin1(parser.arg(i))));
       expect(latin1(parser.source.subarray(parser.from(0), parser.to(0)))).toBe(latin1(parser.arg(0)));
-    } else if (parsed === Parsed.refused) {
+    } else if (parsed === Parsed.overLimit) {
       found.push({ refused: parser.problem });
     } else {
       found.push({ broken: parser.problem });

@@ -29,13 +29,13 @@ export const Parsed = {
   /** A complete command. `argCount`, `source`, `from`, `to` and `arg` describe it until the next call of `next`. */
   command: 1,
   /** A command that exceeds a limit, and is skipped. `problem` names the limit. The connection stays usable. */
-  refused: 2,
+  overLimit: 2,
   /** A protocol error, which `problem` describes. The connection must be closed. */
-  broken: 3,
+  protocolError: 3,
   /**
    * A command that is too large for an unauthenticated client arrived while the ACL users were loading. It is skipped.
    */
-  early: 4,
+  tooLargeWhileLoading: 4,
 } as const;
 export type Parsed = (typeof Parsed)[keyof typeof Parsed];
 
@@ -199,7 +199,7 @@ export class RequestParser {
     if (this.#refusal !== undefined) {
       this.#problem = this.#refusal;
       this.#refusal = undefined;
-      return Parsed.refused;
+      return Parsed.overLimit;
     }
     for (;;) {
       if (this.#missing === 0) {
@@ -359,7 +359,7 @@ export class RequestParser {
     if (first === undefined) return undefined;
     if (args.length > COMMAND_ARGS_MAX) {
       this.#problem = tooManyArguments(args.length);
-      return Parsed.refused;
+      return Parsed.overLimit;
     }
     // Protects against cross-protocol scripting: a browser can be made to send an HTTP request with commands in its
     // body.
@@ -381,7 +381,7 @@ export class RequestParser {
     this.#skipBytes = this.#bulkBytes < 0 ? 0 : this.#bulkBytes + 2;
     this.#bulkBytes = -1;
     this.#start = this.#at;
-    return Parsed.refused;
+    return Parsed.overLimit;
   }
 
   /**
@@ -391,12 +391,12 @@ export class RequestParser {
   #refuseUnauthenticated(problem: string): Parsed {
     if (!this.#auth.mayBeOpen) return this.#broken(problem);
     this.#refuse(problem);
-    return Parsed.early;
+    return Parsed.tooLargeWhileLoading;
   }
 
   #broken(problem: string): Parsed {
     this.#problem = `Protocol error: ${problem}`;
-    return Parsed.broken;
+    return Parsed.protocolError;
   }
 
   /** Reserves memory for a buffer of this size. Returns false if the shared budget is exhausted. */

@@ -19,15 +19,15 @@ test("where a state stands is written as in the golden file: between two entries
   if (process.env["UPDATE_GOLDEN"] === "1") writeFileSync(golden, hex);
   expect(hex).toBe(readFileSync(golden, "utf8"));
   expect(rows.map((row) => new AppliedState(row))).toMatchObject([
-    { index: 7, term: 2, done: 0, confState },
-    { index: 7, term: 2, done: 300, confState },
+    { index: 7, term: 2, commandsApplied: 0, confState },
+    { index: 7, term: 2, commandsApplied: 300, confState },
   ]);
 });
 
 test("an entry that ends leaves none of its commands behind", () => {
   const state = new AppliedState(encodeApplied(index(7), term(2), 5, confState));
   state.commandDone(9);
-  expect(state).toMatchObject({ index: 7, done: 1, logTimeMs: 9 });
+  expect(state).toMatchObject({ index: 7, commandsApplied: 1, logTimeMs: 9 });
   state.advance(index(8), term(2));
-  expect(state).toMatchObject({ index: 8, done: 0 });
+  expect(state).toMatchObject({ index: 8, commandsApplied: 0 });
 });

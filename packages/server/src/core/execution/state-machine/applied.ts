@@ -68,7 +68,7 @@ export class AppliedState {
   index: Index;
   term: Term;
   /** How many commands of the next entry have been applied. */
-  done = 0;
+  commandsApplied = 0;
   /** The highest time in any applied entry. It never goes back and is the same on every replica. */
   logTimeMs: number;
   confState: ConfState;
@@ -81,7 +81,7 @@ export class AppliedState {
     this.term = term(input.u64());
     this.logTimeMs = input.u64();
     this.confState = decodeConfState(input);
-    if (format === FORMAT_WITHIN) this.done = input.u16();
+    if (format === FORMAT_WITHIN) this.commandsApplied = input.u16();
   }
 
   static read(system: (name: string) => Uint8Array | undefined): AppliedState {
@@ -92,12 +92,12 @@ export class AppliedState {
 
   /** The place of the first command that has not been applied. */
   get place(): number {
-    return (this.index + 1) * PLACES + this.done;
+    return (this.index + 1) * PLACES + this.commandsApplied;
   }
 
   /** Records that one more command of the next entry has been applied. */
   commandDone(logTimeMs: number): void {
-    this.done += 1;
+    this.commandsApplied += 1;
     this.logTimeMs = logTimeMs;
   }
 
@@ -107,11 +107,11 @@ export class AppliedState {
     assert(inTerm >= this.term, "terms of applied entries do not go back");
     this.index = to;
     this.term = inTerm;
-    this.done = 0;
+    this.commandsApplied = 0;
   }
 
   write(put: (name: string, bytes: Uint8Array) => void): void {
-    put(ROW, encodeApplied(this.index, this.term, this.logTimeMs, this.confState, this.done));
+    put(ROW, encodeApplied(this.index, this.term, this.logTimeMs, this.confState, this.commandsApplied));
   }
 }
 

@@ -228,7 +228,10 @@ export class ClientSessions {
     if (this.#sessions.size > 0) put(CLOCK, this.#clock.encode());
   }
 
-  /** Without sessions the clock's row is never read. It would keep the time of this replica's last flush, which differs between replicas. */
+  /**
+   * Without sessions the clock's row is never read. It would keep the time of this replica's last flush, which differs
+   * between replicas.
+   */
   removeUnusedClock(remove: (name: string) => void): void {
     if (this.#sessions.size === 0) remove(CLOCK);
   }

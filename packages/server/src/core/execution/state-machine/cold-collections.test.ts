@@ -27,7 +27,7 @@ function runLogged(replica: Replica, log: Entries, line: string): string {
 
 function filled(lines: readonly string[]): [Replica, Entries] {
   const log = new Entries().raise();
-  const replica = new Replica(1 << 30, { lookBytes: 1 << 30 }, 65_536);
+  const replica = new Replica(1 << 30, { clockCheckBytes: 1 << 30 }, 65_536);
   for (let at = 0; at < lines.length; at += 1_000) log.add(...lines.slice(at, at + 1_000));
   replica.apply(log);
   log.logTimeMs += 10;

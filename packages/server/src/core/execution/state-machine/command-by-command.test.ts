@@ -81,7 +81,7 @@ test("WATCH sees a change between two commands of one entry", () => {
   const entry = log.add("set a 1", "set a 2", "set b 1");
   let watched = 0;
   replica.apply(log, () => {
-    if (replica.machine.applied.done === 1) watched = replica.versionOf("a");
+    if (replica.machine.applied.commandsApplied === 1) watched = replica.versionOf("a");
     return false;
   });
   expect(watched).toBe(entry.index * 8192);
@@ -120,7 +120,7 @@ test("a command that nobody knows stops the replica behind those before it, whic
     replica.space.applied(replica.machine.applied.index);
     replica.flush();
     replica.crash();
-    expect(replica.machine.applied.done).toBe(1);
+    expect(replica.machine.applied.commandsApplied).toBe(1);
   }
   expect(replica.read("get a")).toBe('"1"');
 });
@@ -214,13 +214,13 @@ test("an EXEC within which others have their turn does what it does in one go: r
     "exec spop {k}set ; srandmember {k}set 3 ; copy {k}set a ; spop a 2 ; copy {k}hash b ; hset b f v ; spop {k}set ; del d",
   );
   log.add("exec get large ; set large 1 ; get large", "exec incr n ; spop a ; copy a c", "spop c 5");
-  const [whole, inParts] = [Number.POSITIVE_INFINITY, 0].map((lookBytes) => {
-    const replica = new Replica(lookBytes === 0 ? 0 : 1 << 30, { lookBytes });
+  const [whole, inParts] = [Number.POSITIVE_INFINITY, 0].map((clockCheckBytes) => {
+    const replica = new Replica(clockCheckBytes === 0 ? 0 : 1 << 30, { clockCheckBytes });
     let places = 0;
     replica.apply(log, () => {
       places += 1;
       // What it has seen leaves memory, and a read has its turn.
-      if (lookBytes === 0) replica.flush();
+      if (clockCheckBytes === 0) replica.flush();
       replica.read("srandmember {k}set 5");
       return false;
     });

@@ -22,11 +22,11 @@ export class CommandRunner {
   workBytes = 0;
   readonly #state: CommandState;
 
-  /** A transaction checks for the end of its time slice after every `lookBytes` of work. */
-  constructor(state: CommandState, lookBytes: number) {
+  /** A transaction checks for the end of its time slice after every `clockCheckBytes` of work. */
+  constructor(state: CommandState, clockCheckBytes: number) {
     this.#state = state;
     this.level1 = new Level1Check(state.context);
-    this.transactions = new TransactionSlicer(state.context, state.scripts, lookBytes);
+    this.transactions = new TransactionSlicer(state.context, state.scripts, clockCheckBytes);
   }
 
   run(spec: RunnableSpec, command: CommandView, index: Index, position: number): Reply | typeof NOT_RESIDENT {

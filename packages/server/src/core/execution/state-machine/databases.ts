@@ -23,7 +23,10 @@ export class Databases {
   #swapped = false;
   /** The place of the last SWAPDB that this process has applied. */
   swappedAt = 0;
-  /** By the store's number: the place of the last SWAPDB that moved the database at level 3, or 0. WATCH depends on it, so it is stored. */
+  /**
+   * By the store's number: the place of the last SWAPDB that moved the database at level 3, or 0. WATCH depends on it,
+   * so it is stored.
+   */
   readonly #lastSwaps: number[] = new Array<number>(DATABASES).fill(0);
 
   load(row: Uint8Array | undefined): void {

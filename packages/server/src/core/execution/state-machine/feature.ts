@@ -10,8 +10,8 @@ import type { ShardOperation } from "./opcodes.ts";
 import type { CommandLimits, RowContext } from "./row-context.ts";
 
 /**
- * A replicated feature of a shard. It brings its own log operations, stored state, check before commands and leader jobs, and
- * `ShardStateMachine` calls them. A feature loads its state from the system rows in its constructor.
+ * A replicated feature of a shard. It brings its own log operations, stored state, check before commands and leader
+ * jobs, and `ShardStateMachine` calls them. A feature loads its state from the system rows in its constructor.
  *
  * Everything except the leader jobs must be deterministic: it may depend only on the shard's state and on the entry.
  */
@@ -28,8 +28,9 @@ export interface ShardFeature<Operation extends ShardOperation = never> {
 }
 
 /**
- * Applies one log operation. `place` is its position in the log (see `PLACES`). If the handler needs rows that are not in memory, it
- * must return NOT_RESIDENT before it changes anything, and it is called again when they have been fetched.
+ * Applies one log operation. `place` is its position in the log (see `PLACES`). If the handler needs rows that are not
+ * in memory, it must return NOT_RESIDENT before it changes anything, and it is called again when they have been
+ * fetched.
  */
 export type OperationHandler = (command: CommandView, place: number) => Reply | typeof NOT_RESIDENT;
 
@@ -103,7 +104,7 @@ export class InternalRequest {
     this.slot = slot;
   }
 
-  giveBack(): void {
+  returnToSender(): void {
     this.complete();
   }
 }

@@ -1,18 +1,21 @@
 /**
- * The state machine of a shard. It applies entries to the rows and produces the replies. `shard-state-machine.ts` is the apply loop, and
- * `features/` holds the replicated features, each with its log operations, stored state and leader jobs (`feature.ts`).
+ * The state machine of a shard. It applies entries to the rows and produces the replies. `shard-state-machine.ts` is
+ * the apply loop, and `features/` holds the replicated features, each with its log operations, stored state and leader
+ * jobs (`feature.ts`).
  *
  * Invariants
- * - The same entries give the same rows and replies on every replica. Applying uses no clock, no randomness and no setting. A
- *   script also asks which shard a slot belongs to, which never changes.
- * - A command is atomic. Its rows, its session, the key counts and the applied position change within one event of the node, so
- *   a flush holds all of it or nothing. At level 1 the unit is the whole entry.
+ * - The same entries give the same rows and replies on every replica. Applying uses no clock, no randomness and no
+ *   setting. A script also asks which shard a slot belongs to, which never changes.
+ * - A command is atomic. Its rows, its session, the key counts and the applied position change within one event of the
+ *   node, so a flush holds all of it or nothing. At level 1 the unit is the whole entry.
  * - An entry is applied by the rules of the format level that was in force before the entry.
  * - A command is charged for every row that it touches, so its cost does not depend on what is cached.
  * - A retried command, with the same session and sequence number, takes effect once.
- * - A failed command has an error reply like any other reply. An entry that cannot be decoded stops the replica and is never skipped.
+ * - A failed command has an error reply like any other reply. An entry that cannot be decoded stops the replica and is
+ *   never skipped.
  *
- * This folder does not fetch rows (it reports the missing ones and is called again), know Raft roles, or talk to clients.
+ * This folder does not fetch rows (it reports the missing ones and is called again), know Raft roles, or talk to
+ * clients.
  */
 export {
   type AppliedPosition,

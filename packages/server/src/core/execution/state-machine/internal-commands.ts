@@ -48,11 +48,15 @@ export function encodeFieldsMax(fields: number): Uint8Array {
 
 /** What other parts of a node need to know about a log operation. */
 interface OperationTraits {
-  /** The first argument is a key whose head row is prefetched. The operation's slot has the store's number of the database. */
+  /**
+   * The first argument is a key whose head row is prefetched. The operation's slot has the store's number of the
+   * database.
+   */
   readonly hasKey: boolean;
   /**
-   * Validates the arguments that another node has forwarded, and returns the command to propose. It returns undefined to reject them.
-   * An entry that cannot be applied would stop every replica, so an operation that only the leader proposes rejects everything.
+   * Validates the arguments that another node has forwarded, and returns the command to propose. It returns undefined
+   * to reject them. An entry that cannot be applied would stop every replica, so an operation that only the leader
+   * proposes rejects everything.
    */
   forwarded(args: readonly Uint8Array[]): CommandSpec | undefined;
 }

@@ -12,5 +12,5 @@ export interface KeyWatch {
    * Serves the clients that are blocked on the written keys. It is called between the command that wrote the keys and
    * the next one, and may run reads. `isBlockingCommand` says whether that command was itself a blocking one.
    */
-  look(isTake: boolean): void;
+  serveBlocked(isBlockingCommand: boolean): void;
 }

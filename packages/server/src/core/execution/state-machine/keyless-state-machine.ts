@@ -42,7 +42,7 @@ export abstract class KeylessStateMachine implements StateMachine {
   abstract apply(entry: Entry, replies: ReplySink | undefined): undefined;
   abstract freeze(): void;
 
-  ahead(): RowNeed[] {
+  rowsToPrefetch(): RowNeed[] {
     return [];
   }
 

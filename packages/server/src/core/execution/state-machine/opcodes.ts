@@ -1,17 +1,22 @@
 /**
- * Opcodes of internal commands, which nodes send to each other and put into entries. Clients' commands have the opcodes of the
- * command table, all below 0xff00. An opcode is part of the log format: never change one or use it again.
+ * Opcodes of internal commands, which nodes send to each other and put into entries. Clients' commands have the opcodes
+ * of the command table, all below 0xff00. An opcode is part of the log format: never change one or use it again.
  */
 
 export const FIRST_INTERNAL_OPCODE = 0xff00;
 
 /** Log operations of a shard. The compiler checks that a feature handles each of them (`shard-state-machine.ts`). */
 export const ShardOpcode = {
-  /** Opens a session and replies with its id. With a base sequence number as its argument, it opens a client's session. */
+  /**
+   * Opens a session and replies with its id. With a base sequence number as its argument, it opens a client's session.
+   */
   sessionOpen: 0xff00,
   /** Advances log time and changes nothing else. */
   time: 0xff01,
-  /** Replaces a command of a session that the leader has rejected. It consumes the sequence number and replies with the error. */
+  /**
+   * Replaces a command of a session that the leader has rejected. It consumes the sequence number and replies with the
+   * error.
+   */
   refuse: 0xff03,
   /** Deletes a key if it has expired by log time. */
   expireKey: 0xff04,
@@ -25,7 +30,10 @@ export const ShardOpcode = {
   swap: 0xff0b,
   /** Deletes up to a given number of the fields of a hash that have expired by log time. */
   expireFields: 0xff0c,
-  /** Deletes all keys of the shard. If the slot has the flag `isInAnySlots`, it deletes only the keys of that slot's database. */
+  /**
+   * Deletes all keys of the shard. If the slot has the flag `isInAnySlots`, it deletes only the keys of that slot's
+   * database.
+   */
   flush: 0xff10,
 } as const;
 

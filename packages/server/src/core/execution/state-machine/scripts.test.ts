@@ -76,7 +76,7 @@ class Replica {
       space as unknown as Keyspace,
       commandByOpcode,
       undefined,
-      { lookBytes: 0 },
+      { clockCheckBytes: 0 },
       dependencies,
     );
   }

@@ -54,7 +54,8 @@ export class ShardReader implements StateReader {
     assert(spec.run !== undefined, "a read is a command that runs on a shard");
     const { applied, context, limits, scripts, databases, level } = this.#state;
     context.setClock(applied.logTimeMs, Math.max(applied.logTimeMs, clockMs));
-    // A read is not logged, so it follows the newest rules at any level. WATCH is the exception: its reply returns in an entry.
+    // A read is not logged, so it follows the newest rules at any level. WATCH is the exception: its reply returns in
+    // an entry.
     context.level = spec === transactions.watch ? level.current : LEVEL_NEWEST;
     context.seed = seed;
     context.begin(limits);
@@ -94,6 +95,9 @@ export class ShardReader implements StateReader {
   }
 }
 
-/** At level 1 a version is the entry's index alone. A later version that could be such an index counts as changed, which is cheap. */
+/**
+ * At level 1 a version is the entry's index alone. A later version that could be such an index counts as changed, which
+ * is cheap.
+ */
 const isLater = (version: number, since: number, applied: Index): boolean =>
   version >= since || (version * PLACES >= since - (since % PLACES) && version <= applied);

@@ -58,7 +58,10 @@ function featuresOf(state: CommandState, texts: ScriptTexts, limits: ShardLimits
   };
 }
 
-/** The state machine of a shard. This class is the apply loop: it hands each command of an entry to a feature or to `CommandRunner`. */
+/**
+ * The state machine of a shard. This class is the apply loop: it hands each command of an entry to a feature or to
+ * `CommandRunner`.
+ */
 export class ShardStateMachine implements StateMachine {
   readonly applied: AppliedState;
   readonly keyspace: KeyspaceView;
@@ -69,7 +72,7 @@ export class ShardStateMachine implements StateMachine {
   readonly #features: Features;
   readonly #guards: readonly CommandGuard[];
   readonly #runner: CommandRunner;
-  readonly #lookBytes: number;
+  readonly #clockCheckBytes: number;
   /** Holds the next command of the open entry. */
   readonly #decoder: EntryDecoder = new EntryDecoder();
   /** The entry that has been partly applied. */
@@ -110,10 +113,10 @@ export class ShardStateMachine implements StateMachine {
       prefetcher: new Prefetcher(env, space, commands, databases, () => counts.total >= warmedFromKeys),
     };
     this.#commands = commands;
-    this.#lookBytes = limits.lookBytes ?? APPLY_CLOCK_CHECK_BYTES;
+    this.#clockCheckBytes = limits.clockCheckBytes ?? APPLY_CLOCK_CHECK_BYTES;
     this.#features = featuresOf(this.#state, texts, limits);
     this.#guards = this.#features.all.flatMap(({ guard }) => guard ?? []);
-    this.#runner = new CommandRunner(this.#state, this.#lookBytes);
+    this.#runner = new CommandRunner(this.#state, this.#clockCheckBytes);
     this.keyspace = new ShardKeyspace(space, counts, databases);
     this.reads = new ShardReader(this.#state);
   }
@@ -144,7 +147,7 @@ export class ShardStateMachine implements StateMachine {
     return this.#features.all.flatMap((feature) => feature.leaderJobs?.(node, replica) ?? []);
   }
 
-  ahead(entry: Entry): RowNeed[] {
+  rowsToPrefetch(entry: Entry): RowNeed[] {
     return this.#state.prefetcher.rowsOf(entry.data, this.#where(entry));
   }
 
@@ -163,7 +166,7 @@ export class ShardStateMachine implements StateMachine {
     context.setClock(nowMs, nowMs);
     context.level = this.level;
     if (context.level === LEVEL_1) {
-      this.#runner.level1.look(entry.data, this.#where(entry), (opcode) => this.#specOf(opcode, entry));
+      this.#runner.level1.scanEntry(entry.data, this.#where(entry), (opcode) => this.#specOf(opcode, entry));
       if (context.missing.length > 0) return context.missing;
     }
     for (const feature of this.#features.all) feature.beginEntry?.(nowMs);
@@ -181,7 +184,7 @@ export class ShardStateMachine implements StateMachine {
   #openEntry(entry: Entry): void {
     const decoder = this.#decoder;
     decoder.open(entry.data, this.#where(entry));
-    for (let left = this.applied.done; left > 0; left -= 1) decoder.next();
+    for (let left = this.applied.commandsApplied; left > 0; left -= 1) decoder.next();
     this.#hasNextCommand = decoder.next();
     this.#open = entry.index;
   }
@@ -205,11 +208,11 @@ export class ShardStateMachine implements StateMachine {
         return prefetcher.addFollowing(decoder, context.missing);
       }
       if (context.keyLists.size > 0) context.keyLists.clear();
-      if (replies !== undefined) replies.reply(applied.done, reply);
+      if (replies !== undefined) replies.reply(applied.commandsApplied, reply);
       applied.commandDone(nowMs);
       if (context.watch?.isHit === true) this.#wakeBlockedClients(context.watch, decoder.command, replies);
       this.#hasNextCommand = decoder.next();
-      if (runner.workBytes < this.#lookBytes || !this.#hasNextCommand) continue;
+      if (runner.workBytes < this.#clockCheckBytes || !this.#hasNextCommand) continue;
       runner.workBytes = 0;
       if (context.level !== LEVEL_1 && pause?.() === true) return NO_ROWS;
     }
@@ -231,7 +234,7 @@ export class ShardStateMachine implements StateMachine {
   }
 
   #run(command: CommandView, entry: Entry): Reply | typeof NOT_RESIDENT {
-    const position = this.applied.done;
+    const position = this.applied.commandsApplied;
     this.#runner.workBytes += APPLY_COMMAND_BYTES;
     const operation = this.#features.operationOf(command.opcode);
     if (operation !== undefined) return operation(command, entry.index * PLACES + position);
@@ -243,7 +246,7 @@ export class ShardStateMachine implements StateMachine {
     const { context } = this.#state;
     const { nowMs, level } = context;
     this.#countExpired(replies);
-    watch.look(this.#commands(opcode)?.blocks !== undefined);
+    watch.serveBlocked(this.#commands(opcode)?.blocks !== undefined);
     context.setClock(nowMs, nowMs);
     context.level = level;
   }

@@ -67,7 +67,7 @@ test("whatever comes between the turns of an EXEC, it does and says what it does
         log.logTimeMs += 5;
         log.add(line);
       }
-      const whole = new Replica(1 << 30, { lookBytes: Number.POSITIVE_INFINITY, command });
+      const whole = new Replica(1 << 30, { clockCheckBytes: Number.POSITIVE_INFINITY, command });
       whole.apply(log);
       const inParts = new Replica(isCold ? 0 : 1 << 30, { command });
       let places = 0;

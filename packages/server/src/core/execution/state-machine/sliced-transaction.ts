@@ -103,28 +103,28 @@ export class SlicedRead extends SlicedTransaction {
 }
 
 /**
- * A transaction that writes. `pause` is called after every `lookBytes` of work and ends the time slice. Each replica
- * pauses at other points, so the result must not depend on them.
+ * A transaction that writes. `pause` is called after every `clockCheckBytes` of work and ends the time slice. Each
+ * replica pauses at other points, so the result must not depend on them.
  */
 class SlicedWrite extends SlicedTransaction {
-  readonly #lookBytes: number;
+  readonly #clockCheckBytes: number;
   readonly #pause: () => boolean;
-  #lookBelow = 0;
+  #clockCheckBelow = 0;
 
-  constructor(lookBytes: number, pause: () => boolean) {
+  constructor(clockCheckBytes: number, pause: () => boolean) {
     super();
-    this.#lookBytes = lookBytes;
+    this.#clockCheckBytes = clockCheckBytes;
     this.#pause = pause;
   }
 
   protected turn(workLeft: number): void {
-    this.#lookBelow = workLeft - this.#lookBytes;
+    this.#clockCheckBelow = workLeft - this.#clockCheckBytes;
   }
 
   /** Every slice does some work before it can end. Otherwise the transaction might never finish. */
   protected isOver(workLeft: number): boolean {
-    if (workLeft >= this.#lookBelow) return false;
-    this.#lookBelow = workLeft - this.#lookBytes;
+    if (workLeft >= this.#clockCheckBelow) return false;
+    this.#clockCheckBelow = workLeft - this.#clockCheckBytes;
     return this.#pause();
   }
 }
@@ -135,14 +135,14 @@ export class TransactionSlicer {
   pause: (() => boolean) | undefined;
   readonly #context: SlicedContext;
   readonly #scripts: ShardScripts;
-  readonly #lookBytes: number;
+  readonly #clockCheckBytes: number;
   /** The suspended transaction, if there is one. */
   #parts: SlicedWrite | undefined;
 
-  constructor(context: SlicedContext, scripts: ShardScripts, lookBytes: number) {
+  constructor(context: SlicedContext, scripts: ShardScripts, clockCheckBytes: number) {
     this.#context = context;
     this.#scripts = scripts;
-    this.#lookBytes = lookBytes;
+    this.#clockCheckBytes = clockCheckBytes;
   }
 
   /** The last transaction is suspended. It continues when it is run again. */
@@ -153,7 +153,7 @@ export class TransactionSlicer {
   run(run: NonNullable<CommandSpec["run"]>, slot: Slot, args: readonly Uint8Array[]): Reply | typeof NOT_RESIDENT {
     const context = this.#context;
     if (this.pause === undefined) return run(context, slot, args);
-    const parts = this.#parts ?? new SlicedWrite(this.#lookBytes, this.pause);
+    const parts = this.#parts ?? new SlicedWrite(this.#clockCheckBytes, this.pause);
     this.#parts = undefined;
     context.parts = parts;
     parts.begin(context, this.#scripts);

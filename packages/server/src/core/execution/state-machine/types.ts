@@ -17,7 +17,7 @@ export interface ShardLimits {
   readonly clientSessions?: ClientSessionLimits | undefined;
   readonly command?: CommandLimits | undefined;
   /** Overrides APPLY_CLOCK_CHECK_BYTES. */
-  readonly lookBytes?: number | undefined;
+  readonly clockCheckBytes?: number | undefined;
   /** Overrides WARMED_FROM_KEYS. */
   readonly warmedFromKeys?: number | undefined;
 }
@@ -61,11 +61,14 @@ export interface KeyspaceView {
   lengthOf(slot: Slot, key: Uint8Array): number | undefined;
 }
 
-/** Runs reads on the present state. To avoid allocations, the details of the last `run` are left in fields until the next call. */
+/**
+ * Runs reads on the present state. To avoid allocations, the details of the last `run` are left in fields until the
+ * next call.
+ */
 export interface StateReader {
   /**
-   * Runs a read. Keys that have expired by log time or by `clockMs` are not seen. `seed` chooses random elements, and must be the same
-   * for every attempt. The result is NOT_RESIDENT if rows are `missing`, or if the read was `stopped`.
+   * Runs a read. Keys that have expired by log time or by `clockMs` are not seen. `seed` chooses random elements, and
+   * must be the same for every attempt. The result is NOT_RESIDENT if rows are `missing`, or if the read was `stopped`.
    */
   run(
     spec: CommandSpec,
@@ -85,7 +88,10 @@ export interface StateReader {
    * back until log time has passed the expiry. Otherwise a later leader with a slower clock could show the key again.
    */
   readonly undecided: boolean;
-  /** The caller is about to send the last read's reply. This counts its hits and misses, and performs its scripts' side effects. */
+  /**
+   * The caller is about to send the last read's reply. This counts its hits and misses, and performs its scripts' side
+   * effects.
+   */
   commit(): void;
   /** Whether the read's reply may have changed since `applied.place` had the value `since`. */
   changedSince(spec: CommandSpec, slot: Slot, args: readonly Uint8Array[], since: number): boolean;
@@ -103,9 +109,10 @@ export interface StateMachine {
   /** The state has more than its system rows: keys, or pages that wait for garbage collection. */
   readonly hasRows: boolean;
   /**
-   * Applies a normal entry, or continues it, and returns undefined when the entry is complete. Otherwise `applied` says how far it got,
-   * and the result lists the rows that the next command needs. The caller must fetch them, keep them pinned until that command is done,
-   * and call again. The list is empty if `pause`, which is called now and then between commands, has returned true.
+   * Applies a normal entry, or continues it, and returns undefined when the entry is complete. Otherwise `applied` says
+   * how far it got, and the result lists the rows that the next command needs. The caller must fetch them, keep them
+   * pinned until that command is done, and call again. The list is empty if `pause`, which is called now and then
+   * between commands, has returned true.
    *
    * Throws SHERD_ENTRY_UNREADABLE if the entry cannot be decoded. The caller must then stop the replica.
    */
@@ -117,8 +124,11 @@ export interface StateMachine {
   readonly keysNeeded: number | undefined;
   /** The keys must be those of the present state. They are forgotten when the command is done. */
   takeKeys(database: number, keys: readonly FoundKey[]): void;
-  /** A hint for prefetching: the rows that the entry will probably need and that are not in memory. It throws as `apply` does. */
-  ahead(entry: Entry): RowNeed[];
+  /**
+   * A hint for prefetching: the rows that the entry will probably need and that are not in memory. It throws as `apply`
+   * does.
+   */
+  rowsToPrefetch(entry: Entry): RowNeed[];
   /** Reports written keys to `watch` from now on, instead of to the previous one. */
   watchKeys(watch: KeyWatch | undefined): void;
   /** Creates the background jobs that the replica runs for as long as it has this state machine. */

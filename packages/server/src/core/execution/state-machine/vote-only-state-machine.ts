@@ -18,7 +18,9 @@ import { KeylessStateMachine } from "./keyless-state-machine.ts";
  */
 const KEPT_ROW = "kept";
 
-/** Writes the system rows from which a `VoteOnlyStateMachine` starts. The WAL may drop the entries up to `keptAfter`. */
+/**
+ * Writes the system rows from which a `VoteOnlyStateMachine` starts. The WAL may drop the entries up to `keptAfter`.
+ */
 export function putVoteOnlyRows(
   space: Keyspace,
   position: AppliedPosition,

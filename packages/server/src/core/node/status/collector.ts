@@ -92,7 +92,7 @@ export class StatusCollector {
       snapshotSentBytes: host.snapshotSentBytes,
       corruptReplicasRemoved: this.#deps.reconciler.corruptReplicasRemoved,
       keyspace: host.keyspaceCounts,
-      keysLed: this.#shardsLed().reduce((sum, { machine }) => sum + machine.keyspace.keys, 0),
+      keysLed: this.#shardsLed().reduce((sum, { stateMachine }) => sum + stateMachine.keyspace.keys, 0),
       keysByDatabase: (scope) => this.#keysByDatabase(scope),
       averageExpiryMs: () => store.averageExpiryMs,
       replicationOffsets: () => this.#replicationOffsets(),
@@ -101,24 +101,24 @@ export class StatusCollector {
 
   #replicaState(replica: Replica): ReplicaState {
     const { log, hints, host } = this.#deps;
-    const { group, machine } = replica;
+    const { group, stateMachine } = replica;
     return {
       group,
       replica: replica.id,
       role: replica.role,
       term: replica.term,
-      level: machine.level,
+      level: stateMachine.level,
       leader: replica.leader === 0 ? undefined : host.nodeOf(group, replica.leader),
       applied: replica.applied,
       commit: host.commitIndexOf(group),
       lastIndex: log.last(group),
-      keys: machine.keyspace.keys,
+      keys: stateMachine.keyspace.keys,
       behind: hints.catchUp.entriesBehind(replica),
       stopped: replica.stopped?.message,
-      damaged: replica.damage?.message,
-      isCatchingUp: machine.applied.confState.learners.includes(replica.id) || !hints.catchUp.isCaughtUp(replica),
+      damaged: replica.corruption?.message,
+      isCatchingUp: stateMachine.applied.confState.learners.includes(replica.id) || !hints.catchUp.isCaughtUp(replica),
       leaderChanges: replica.leaderChanges,
-      sessions: machine instanceof ShardStateMachine ? machine.sessions : 0,
+      sessions: stateMachine instanceof ShardStateMachine ? stateMachine.sessions : 0,
       snapshots: replica.transfers.counts,
     };
   }

@@ -7,8 +7,8 @@ const G = groupId(1);
 
 function replica(applied: number, of: { leads?: boolean; leader?: number; appliedTerm?: number } = {}): Replica {
   const { leads = false, leader = 2, appliedTerm = 3 } = of;
-  const machine = { applied: { term: term(appliedTerm) } };
-  const plain = { group: G, leads, leader: replicaId(leader), applied: index(applied), term: term(3), machine };
+  const stateMachine = { applied: { term: term(appliedTerm) } };
+  const plain = { group: G, leads, leader: replicaId(leader), applied: index(applied), term: term(3), stateMachine };
   return plain as unknown as Replica;
 }
 

@@ -45,7 +45,7 @@ export class CatchUp {
 
   isCaughtUp(replica: Replica): boolean {
     // A leader has all committed entries, and has applied them once it has applied an entry of its own term.
-    if (replica.leads) return replica.machine.applied.term === replica.term;
+    if (replica.leads) return replica.stateMachine.applied.term === replica.term;
     const wanted = this.#heard.get(replica.group)?.wanted;
     return wanted !== undefined && replica.applied >= wanted;
   }

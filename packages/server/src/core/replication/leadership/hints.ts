@@ -37,11 +37,11 @@ export interface LeaderHint {
 }
 
 /** The databases in which a replica has keys. */
-export function databasesOf({ machine }: Pick<Replica, "machine">): DatabaseHint[] {
+export function databasesOf({ stateMachine }: Pick<Replica, "stateMachine">): DatabaseHint[] {
   const databases: DatabaseHint[] = [];
-  if (machine.keyspace.keys === 0) return databases;
+  if (stateMachine.keyspace.keys === 0) return databases;
   for (let database = 0; database < DATABASES; database += 1) {
-    const { keys, expiring } = machine.keyspace.database(database);
+    const { keys, expiring } = stateMachine.keyspace.database(database);
     if (keys > 0) databases.push({ database, keys, expiring });
   }
   return databases;
@@ -99,7 +99,7 @@ export class LeaderHints {
     const replica = this.#at.replicas.get(group);
     if (replica === undefined || !replica.serves) return this.#leaders.get(group);
     const node = replica.leader === NO_REPLICA ? undefined : nodeOf(this.#at.map.current, group, replica.leader);
-    return node === undefined ? undefined : { node, term: replica.term, keys: replica.machine.keyspace.keys };
+    return node === undefined ? undefined : { node, term: replica.term, keys: replica.stateMachine.keyspace.keys };
   }
 
   /** Returns the node that leads the group, if it is known and reachable. */
@@ -166,7 +166,7 @@ export class LeaderHints {
       replica.heldByAll = this.#heldByAll(replica);
       replica.release();
       const { group, term, id, heldByAll } = replica;
-      const { keys } = replica.machine.keyspace;
+      const { keys } = replica.stateMachine.keyspace;
       groups.push({ group, term, leader: id, heldByAll, keys, last: log.last(group), databases: databasesOf(replica) });
     }
     const map = this.#at.map.current;

@@ -15,7 +15,7 @@ const PAGE_KEYS = 10_000;
  */
 export function readAllKeys(
   store: Pick<Store, "keys">,
-  space: Keyspace,
+  keyspace: Keyspace,
   {
     database,
     endings,
@@ -23,7 +23,7 @@ export function readAllKeys(
   }: { readonly database: number; readonly endings: boolean; readonly isOver: () => boolean },
   done: (keys: readonly FoundKey[]) => void,
 ): void {
-  const own = space.database(database);
+  const own = keyspace.database(database);
   assert(own !== undefined, "a database that has keys has a space for them");
   const all: FoundKey[] = [];
   const readOn = (behind: KeyCursor): void =>

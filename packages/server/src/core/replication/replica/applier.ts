@@ -11,12 +11,12 @@ import type { NodeServices, ReplicaView } from "./types.ts";
 export class Applier {
   readonly #node: NodeServices;
   readonly #replica: ReplicaView;
-  readonly #space: Keyspace;
-  readonly #machine: StateMachine;
+  readonly #keyspace: Keyspace;
+  readonly #stateMachine: StateMachine;
   readonly #proposals: Proposals;
   readonly #queue: ApplyQueue;
   /** The index of the entry that is being applied or was applied last, and its batch if this replica proposed it. */
-  #begun: Index = toIndex(0);
+  #currentIndex: Index = toIndex(0);
   #batch: Batch | undefined;
   /**
    * A configuration change that the Raft core is about to apply. No later entry is applied until the core has reported
@@ -26,13 +26,19 @@ export class Applier {
   /** The end of the current time slice. */
   #untilMs = 0;
 
-  constructor(node: NodeServices, replica: ReplicaView, space: Keyspace, machine: StateMachine, proposals: Proposals) {
+  constructor(
+    node: NodeServices,
+    replica: ReplicaView,
+    keyspace: Keyspace,
+    stateMachine: StateMachine,
+    proposals: Proposals,
+  ) {
     this.#node = node;
     this.#replica = replica;
-    this.#space = space;
-    this.#machine = machine;
+    this.#keyspace = keyspace;
+    this.#stateMachine = stateMachine;
     this.#proposals = proposals;
-    this.#queue = new ApplyQueue(node.store, space, machine, () => replica.wake());
+    this.#queue = new ApplyQueue(node.store, keyspace, stateMachine, () => replica.wake());
   }
 
   /** The entries that have not been applied completely. */
@@ -42,7 +48,7 @@ export class Applier {
 
   /** The remaining entries will probably have to read rows from the engine. */
   get needsEngine(): boolean {
-    return this.#queue.length > 0 && this.#queue.misses;
+    return this.#queue.length > 0 && this.#queue.hasRecentMisses;
   }
 
   prefetch(entry: Entry): void {
@@ -71,9 +77,9 @@ export class Applier {
   }
 
   /** Hands the remaining entries to the vote-only state machine that replaces this one. */
-  continueWith(machine: StateMachine): Applier {
-    const next = new Applier(this.#node, this.#replica, this.#space, machine, this.#proposals);
-    next.#begun = this.#begun;
+  continueWith(stateMachine: StateMachine): Applier {
+    const next = new Applier(this.#node, this.#replica, this.#keyspace, stateMachine, this.#proposals);
+    next.#currentIndex = this.#currentIndex;
     next.#confChange = this.#confChange;
     next.push(this.#queue.close());
     return next;
@@ -88,9 +94,9 @@ export class Applier {
     const { env, store } = this.#node;
     const startedMs = env.monotonicMs();
     this.#untilMs = startedMs + this.#node.admission.limits.applyMs;
-    const usedUp = this.#run();
+    const isOutOfTime = this.#run();
     store.appliedFor(env.monotonicMs() - startedMs);
-    return usedUp;
+    return isOutOfTime;
   }
 
   #run(): boolean {
@@ -104,7 +110,7 @@ export class Applier {
       const entry = this.#queue.next();
       if (entry === undefined) return false;
       // Entries can be a lot of work, so heartbeats and the node's other replicas run between time slices.
-      if (this.#apply(entry) && (this.#queue.length === 0 || !this.#isLate())) continue;
+      if (this.#apply(entry) && (this.#queue.length === 0 || !this.#isTimeSliceOver())) continue;
       if (this.#queue.next() === undefined) return false;
       this.#replica.wake();
       return true;
@@ -112,14 +118,14 @@ export class Applier {
     return false;
   }
 
-  readonly #isLate = (): boolean => this.#node.env.monotonicMs() >= this.#untilMs;
+  readonly #isTimeSliceOver = (): boolean => this.#node.env.monotonicMs() >= this.#untilMs;
 
   /** Returns false if the entry is incomplete, because a command waits for rows or the time slice has ended. */
   #apply(entry: Entry): boolean {
     const { group } = this.#replica;
     // The batch is looked up only once, when the entry begins.
-    if (this.#begun !== entry.index) this.#batch = this.#batchAt(entry);
-    this.#begun = entry.index;
+    if (this.#currentIndex !== entry.index) this.#batch = this.#batchAt(entry);
+    this.#currentIndex = entry.index;
     if (entry.kind !== EntryKind.normal) {
       // The index and the configuration must change atomically. A crash in between would repeat or skip the change.
       this.#confChange = entry;
@@ -127,51 +133,51 @@ export class Applier {
       this.#replica.wake();
       return true;
     }
-    if (entry.data.length === 0) this.#machine.applied.advance(entry.index, entry.term);
+    if (entry.data.length === 0) this.#stateMachine.applied.advance(entry.index, entry.term);
     else if (!this.#applyCommands(entry)) return false;
     this.#applied(entry);
     return true;
   }
 
   #applyCommands(entry: Entry): boolean {
-    const { applied } = this.#machine;
-    const { done } = applied;
+    const { applied } = this.#stateMachine;
+    const { commandsApplied } = applied;
     try {
-      const missing = this.#machine.apply(entry, this.#batch, this.#isLate);
+      const missing = this.#stateMachine.apply(entry, this.#batch, this.#isTimeSliceOver);
       if (missing === undefined) return true;
-      if (applied.done > done) this.#queue.progressed();
-      const { keysNeeded } = this.#machine;
+      if (applied.commandsApplied > commandsApplied) this.#queue.progressed();
+      const { keysNeeded } = this.#stateMachine;
       if (keysNeeded !== undefined) this.#queue.waitForKeys(keysNeeded);
       if (missing.length > 0) this.#queue.wait(missing);
       else if (keysNeeded === undefined) mark("replica: applying yields within an entry");
       return false;
     } finally {
       // This also runs if the next command cannot be decoded, because the earlier ones have been applied.
-      if (applied.done > done) this.#space.applied(applied.index);
+      if (applied.commandsApplied > commandsApplied) this.#keyspace.applied(applied.index);
     }
   }
 
   #applied(entry: Entry): void {
     this.#batch = undefined;
     this.#queue.applied(entry.index);
-    this.#space.applied(entry.index);
+    this.#keyspace.applied(entry.index);
     this.#proposals.applied();
   }
 
   #batchAt(entry: Entry): Batch | undefined {
-    const { own, lost } = this.#proposals.at(entry);
+    const { own, lost } = this.#proposals.matchCommitted(entry);
     if (lost.length > 0) mark("replica: lost batch requeued");
     if (lost.length > 0) this.#node.reroute(this.#replica.group, lost);
     return own;
   }
 
   /** The Raft core has applied the configuration change. Returns its index, or undefined if none was pending. */
-  changed(confState: ConfState): Index | undefined {
+  onConfChangeApplied(confState: ConfState): Index | undefined {
     const entry = this.#confChange;
     if (entry === undefined) return undefined;
     this.#confChange = undefined;
-    this.#machine.applied.confState = confState;
-    this.#machine.applied.advance(entry.index, entry.term);
+    this.#stateMachine.applied.confState = confState;
+    this.#stateMachine.applied.advance(entry.index, entry.term);
     this.#applied(entry);
     return entry.index;
   }

@@ -45,7 +45,7 @@ class World {
     const machine = {
       keyspace: { expiringKeys: 0 },
       takeKeys: (_: number, keys: readonly FoundKey[]) => void (this.keys = keys.map((one) => one.key).join(" ")),
-      ahead: () => {
+      rowsToPrefetch: () => {
         this.looked += 1;
         return this.wanted;
       },

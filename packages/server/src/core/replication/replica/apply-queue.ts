@@ -5,15 +5,15 @@ import type { FetchUrgency, Keyspace, Pins, RowNeed, Store } from "../../storage
 import { readAllKeys } from "./all-keys.ts";
 
 /** Rows that are being fetched, and then stay pinned for as long as they are needed. */
-interface Held {
+interface PinnedRows {
   readonly pins: Pins[];
   /** The fetches in flight. */
   waiting: number;
   /** The rows are no longer needed. */
-  over: boolean;
+  isReleased: boolean;
 }
 
-const nobodys = (): Held => ({ pins: [], waiting: 0, over: false });
+const noPinnedRows = (): PinnedRows => ({ pins: [], waiting: 0, isReleased: false });
 
 /**
  * The committed entries in order, and the rows that must be fetched to apply them. The rows that a command needed from
@@ -25,23 +25,23 @@ const nobodys = (): Held => ({ pins: [], waiting: 0, over: false });
  */
 export class ApplyQueue {
   readonly #store: Pick<Store, "keys">;
-  readonly #space: Keyspace;
-  readonly #machine: StateMachine;
+  readonly #keyspace: Keyspace;
+  readonly #stateMachine: StateMachine;
   readonly #ready: () => void;
   /** The rows that were fetched when their entries were appended, by index. */
-  readonly #ahead: Map<Index, Held> = new Map();
+  readonly #prefetched: Map<Index, PinnedRows> = new Map();
   /** The rows of the current command. */
-  #missed: Held = nobodys();
+  #missed: PinnedRows = noPinnedRows();
   /** How many more appended entries are decoded for prefetching. */
-  #looks = 0;
+  #entriesToPrefetch = 0;
   #entries: Entry[] = [];
   #head = 0;
 
   /** `ready` is called when the rows that the current command waits for have arrived. */
-  constructor(store: Pick<Store, "keys">, space: Keyspace, machine: StateMachine, ready: () => void) {
+  constructor(store: Pick<Store, "keys">, keyspace: Keyspace, stateMachine: StateMachine, ready: () => void) {
     this.#store = store;
-    this.#space = space;
-    this.#machine = machine;
+    this.#keyspace = keyspace;
+    this.#stateMachine = stateMachine;
     this.#ready = ready;
   }
 
@@ -51,8 +51,8 @@ export class ApplyQueue {
   }
 
   /** There were cache misses recently, so applying runs at the speed of the engine. */
-  get misses(): boolean {
-    return this.#looks > 0;
+  get hasRecentMisses(): boolean {
+    return this.#entriesToPrefetch > 0;
   }
 
   /**
@@ -60,15 +60,15 @@ export class ApplyQueue {
    * replaced.
    */
   prefetch(entry: Entry): void {
-    if (this.#looks === 0 || entry.kind !== EntryKind.normal || entry.data.length === 0) return;
-    this.#looks -= 1;
+    if (this.#entriesToPrefetch === 0 || entry.kind !== EntryKind.normal || entry.data.length === 0) return;
+    this.#entriesToPrefetch -= 1;
     try {
-      const rows = this.#machine.ahead(entry);
+      const rows = this.#stateMachine.rowsToPrefetch(entry);
       if (rows.length === 0) return;
-      this.#looks = PREFETCH_ENTRIES;
-      const held = this.#ahead.get(entry.index) ?? nobodys();
-      this.#ahead.set(entry.index, held);
-      this.#fetch(held, rows, "ahead");
+      this.#entriesToPrefetch = PREFETCH_ENTRIES;
+      const pinned = this.#prefetched.get(entry.index) ?? noPinnedRows();
+      this.#prefetched.set(entry.index, pinned);
+      this.#fetch(pinned, rows, "ahead");
     } catch (error) {
       // An entry that cannot be decoded may never be committed. If it is, applying it stops the replica.
       if (!(error instanceof SherdError)) throw error;
@@ -88,7 +88,7 @@ export class ApplyQueue {
   wait(rows: readonly RowNeed[]): void {
     mark("replica: command waits for its rows");
     if (this.#missed.pins.length > 0) mark("replica: command waits for its rows again");
-    this.#looks = PREFETCH_ENTRIES;
+    this.#entriesToPrefetch = PREFETCH_ENTRIES;
     this.#fetch(this.#missed, rows, "now");
   }
 
@@ -98,12 +98,12 @@ export class ApplyQueue {
    */
   waitForKeys(database: number): void {
     mark("replica: command waits for all keys");
-    const held = this.#missed;
-    held.waiting += 1;
-    const wanted = { database, endings: this.#machine.keyspace.expiringKeys > 0, isOver: () => held.over };
-    readAllKeys(this.#store, this.#space, wanted, (keys) => {
-      held.waiting -= 1;
-      this.#machine.takeKeys(database, keys);
+    const pinned = this.#missed;
+    pinned.waiting += 1;
+    const wanted = { database, endings: this.#stateMachine.keyspace.expiringKeys > 0, isOver: () => pinned.isReleased };
+    readAllKeys(this.#store, this.#keyspace, wanted, (keys) => {
+      pinned.waiting -= 1;
+      this.#stateMachine.takeKeys(database, keys);
       this.#ready();
     });
   }
@@ -112,16 +112,16 @@ export class ApplyQueue {
   progressed(): void {
     if (this.#missed.pins.length === 0) return;
     release(this.#missed);
-    this.#missed = nobodys();
+    this.#missed = noPinnedRows();
   }
 
   /** The entry that `next` returned has been applied completely. */
   applied(index: Index): void {
     this.progressed();
-    const ahead = this.#ahead.get(index);
+    const ahead = this.#prefetched.get(index);
     if (ahead !== undefined) {
       release(ahead);
-      this.#ahead.delete(index);
+      this.#prefetched.delete(index);
     }
     this.#head += 1;
     if (this.#head === this.#entries.length) {
@@ -139,28 +139,28 @@ export class ApplyQueue {
    */
   close(): readonly Entry[] {
     const left = this.#entries.slice(this.#head);
-    for (const held of this.#ahead.values()) release(held);
-    this.#ahead.clear();
+    for (const pinned of this.#prefetched.values()) release(pinned);
+    this.#prefetched.clear();
     release(this.#missed);
-    this.#missed = nobodys();
+    this.#missed = noPinnedRows();
     this.#entries = [];
     this.#head = 0;
     return left;
   }
 
-  #fetch(held: Held, rows: readonly RowNeed[], urgency: FetchUrgency): void {
-    held.waiting += 1;
+  #fetch(pinned: PinnedRows, rows: readonly RowNeed[], urgency: FetchUrgency): void {
+    pinned.waiting += 1;
     const arrived = (pins: Pins): void => {
-      held.waiting -= 1;
-      if (held.over) return pins.release();
-      held.pins.push(pins);
-      if (held === this.#missed) this.#ready();
+      pinned.waiting -= 1;
+      if (pinned.isReleased) return pins.release();
+      pinned.pins.push(pins);
+      if (pinned === this.#missed) this.#ready();
     };
-    this.#space.fetch(rows, arrived, urgency);
+    this.#keyspace.fetch(rows, arrived, urgency);
   }
 }
 
-function release(held: Held): void {
-  held.over = true;
-  for (const pins of held.pins) pins.release();
+function release(pinned: PinnedRows): void {
+  pinned.isReleased = true;
+  for (const pins of pinned.pins) pins.release();
 }

@@ -18,37 +18,37 @@ export class Batch implements ReplySink {
   readonly bytes: number;
   /** The estimated cost of applying the entry beyond its bytes (see `estimatedCostOf`). */
   readonly cost: number;
-  /** The value of `BatchBuilder.gathered` after the batch's last request. */
-  readonly gathered: number;
+  /** The value of `BatchBuilder.cumulativeBytes` after the batch's last request. */
+  readonly cumulativeBytes: number;
   /** The arrival time of the oldest request. */
   readonly arrivedMs: number;
   /** The position in the log. It is 0 until the Raft core has accepted the proposal. */
   index: Index = 0 as Index;
   term: Term = 0 as Term;
-  #answered = false;
+  #isCompleted = false;
   /** How many requests have received their replies while the entry is being applied. */
   #replied = 0;
 
   constructor(
     data: Uint8Array,
     requests: readonly Request[],
-    known: {
+    totals: {
       readonly growth: number;
       readonly cost: number;
-      readonly gatheredBefore: number;
+      readonly cumulativeBytesBefore: number;
       readonly arrivedMs: number;
     },
   ) {
     this.data = data;
     this.requests = requests;
-    this.bytes = data.length + known.growth;
-    this.cost = known.cost;
-    this.gathered = known.gatheredBefore + this.bytes;
-    this.arrivedMs = known.arrivedMs;
+    this.bytes = data.length + totals.growth;
+    this.cost = totals.cost;
+    this.cumulativeBytes = totals.cumulativeBytesBefore + this.bytes;
+    this.arrivedMs = totals.arrivedMs;
   }
 
   reply(position: number, reply: Reply): void {
-    if (this.#answered) return;
+    if (this.#isCompleted) return;
     this.#replied = position + 1;
     (this.requests[position] as Request).complete(reply);
   }
@@ -57,35 +57,35 @@ export class Batch implements ReplySink {
    * Completes all remaining requests with this reply, because the outcome cannot be learned in time. Later replies are
    * dropped.
    */
-  answerAll(reply: Reply): void {
-    if (this.#answered) return;
-    this.#answered = true;
+  completeAll(reply: Reply): void {
+    if (this.#isCompleted) return;
+    this.#isCompleted = true;
     for (let at = this.#replied; at < this.requests.length; at += 1) (this.requests[at] as Request).complete(reply);
   }
 
   /** Fails all requests with this reply. The batch must certainly have had no effect. */
-  refuseAll(reply: Reply): void {
-    if (this.#answered) return;
-    this.#answered = true;
+  rejectAll(reply: Reply): void {
+    if (this.#isCompleted) return;
+    this.#isCompleted = true;
     for (const request of this.requests) {
       // A forwarded write goes back to its sender. A reply would consume a sequence number that the state machine has
       // never seen.
-      if (request.giveBack !== undefined) request.giveBack();
+      if (request.returnToSender !== undefined) request.returnToSender();
       else request.complete(reply);
     }
   }
 
-  get answered(): boolean {
-    return this.#answered;
+  get isCompleted(): boolean {
+    return this.#isCompleted;
   }
 
   /**
    * Returns the requests for rerouting, with their arguments decoded from the entry. The batch must certainly have had
    * no effect.
    */
-  takeBack(): Rerouted[] {
-    if (this.#answered) return [];
-    this.#answered = true;
+  withdraw(): Rerouted[] {
+    if (this.#isCompleted) return [];
+    this.#isCompleted = true;
     const decoder = new EntryDecoder();
     decoder.open(this.data, "own batch");
     return this.requests.map((request) => {
@@ -120,10 +120,10 @@ export class BatchBuilder {
   #cost = 0;
   /** The arrival time of the open batch's first request. */
   #arrivedMs = 0;
-  #full: Batch[] = [];
-  #fullBytes = 0;
-  #fullCommands = 0;
-  #gathered = 0;
+  #sealed: Batch[] = [];
+  #sealedBytes = 0;
+  #sealedCommands = 0;
+  #cumulativeBytes = 0;
 
   constructor(estimateCost: CostEstimator, costMax: number = ENTRY_COST_MAX) {
     this.#estimateCost = estimateCost;
@@ -131,20 +131,20 @@ export class BatchBuilder {
   }
 
   get empty(): boolean {
-    return this.#requests.length === 0 && this.#full.length === 0;
+    return this.#requests.length === 0 && this.#sealed.length === 0;
   }
 
   get commands(): number {
-    return this.#fullCommands + this.#requests.length;
+    return this.#sealedCommands + this.#requests.length;
   }
 
   get bytes(): number {
-    return this.#fullBytes + this.#encoder.bytes + this.#growth;
+    return this.#sealedBytes + this.#encoder.bytes + this.#growth;
   }
 
   /** The sum of `Batch.bytes` over all writes so far, whatever became of them. */
-  get gathered(): number {
-    return this.#gathered + this.#encoder.bytes + this.#growth;
+  get cumulativeBytes(): number {
+    return this.#cumulativeBytes + this.#encoder.bytes + this.#growth;
   }
 
   add(request: Request, args: readonly Uint8Array[], clocks: Clocks, level: Level): void {
@@ -163,28 +163,29 @@ export class BatchBuilder {
   /** Removes and returns all batches, in order. */
   take(logTimeMs: number): Batch[] {
     if (this.#requests.length > 0) this.#seal(logTimeMs);
-    const batches = this.#full;
-    this.#full = [];
-    this.#fullBytes = 0;
-    this.#fullCommands = 0;
+    const batches = this.#sealed;
+    this.#sealed = [];
+    this.#sealedBytes = 0;
+    this.#sealedCommands = 0;
     return batches;
   }
 
   /** Removes and returns the oldest batch. The builder must not be empty. */
   takeFirst(logTimeMs: number): Batch {
-    if (this.#full.length === 0) this.#seal(logTimeMs);
-    const batch = this.#full.shift() as Batch;
-    this.#fullBytes -= batch.bytes;
-    this.#fullCommands -= batch.requests.length;
+    if (this.#sealed.length === 0) this.#seal(logTimeMs);
+    const batch = this.#sealed.shift() as Batch;
+    this.#sealedBytes -= batch.bytes;
+    this.#sealedCommands -= batch.requests.length;
     return batch;
   }
 
   /**
-   * Removes and returns the batches that have a request from before `arrivedBeforeMs`, including their younger requests.
+   * Removes and returns the batches that have a request from before `arrivedBeforeMs`, including their younger
+   * requests.
    */
   takeOlder(arrivedBeforeMs: number): Batch[] {
     const older: Batch[] = [];
-    while (!this.empty && (this.#full[0]?.arrivedMs ?? this.#arrivedMs) < arrivedBeforeMs)
+    while (!this.empty && (this.#sealed[0]?.arrivedMs ?? this.#arrivedMs) < arrivedBeforeMs)
       older.push(this.takeFirst(0));
     return older;
   }
@@ -194,15 +195,15 @@ export class BatchBuilder {
     const batch = new Batch(data, this.#requests, {
       growth: this.#growth,
       cost: this.#cost,
-      gatheredBefore: this.#gathered,
+      cumulativeBytesBefore: this.#cumulativeBytes,
       arrivedMs: this.#arrivedMs,
     });
-    this.#full.push(batch);
-    this.#fullBytes += batch.bytes;
-    this.#gathered = batch.gathered;
+    this.#sealed.push(batch);
+    this.#sealedBytes += batch.bytes;
+    this.#cumulativeBytes = batch.cumulativeBytes;
     this.#growth = 0;
     this.#cost = 0;
-    this.#fullCommands += this.#requests.length;
+    this.#sealedCommands += this.#requests.length;
     this.#requests = [];
   }
 }

@@ -61,7 +61,7 @@ class Leader {
   /** One command, or a transaction; then whoever waits is told. */
   run(...lines: readonly string[]): string[] {
     for (const line of lines) this.rows.ask(line);
-    if (this.waits.isHit) this.waits.look(lines.length === 1 && /^(b|xread)/.test(lines[0] as string));
+    if (this.waits.isHit) this.waits.serveBlocked(lines.length === 1 && /^(b|xread)/.test(lines[0] as string));
     this.waits.applied();
     return this.said;
   }

@@ -70,7 +70,7 @@ interface WaitedKey extends BlockingKey {
  * learns of it when its node polls again.
  */
 export class BlockedClients implements KeyWatch {
-  readonly #machine: () => StateMachine;
+  readonly #stateMachine: () => StateMachine;
   readonly #keys: Map<string, WaitedKey> = new Map();
   /** The same keys by name alone, and their number in each hash slot. */
   readonly #named: Map<string, Set<WaitedKey>> = new Map();
@@ -85,16 +85,16 @@ export class BlockedClients implements KeyWatch {
   #answers: { readonly waiter: Waiter; readonly reply: Reply }[] = [];
   readonly #env: Pick<Env, "monotonicMs">;
 
-  constructor(env: Pick<Env, "monotonicMs">, machine: () => StateMachine) {
+  constructor(env: Pick<Env, "monotonicMs">, stateMachine: () => StateMachine) {
     this.#env = env;
-    this.#machine = machine;
+    this.#stateMachine = stateMachine;
   }
 
   add(given: Slot, args: readonly Uint8Array[], done: (reply: Reply) => void): void {
     const nowMs = this.#env.monotonicMs();
     const { kind, waitedMs, leftMs, most, keys } = decodeKeyWait(given, args);
     const waited = keys.map((key) => this.#keyOf(key, kind));
-    this.#machine().watchKeys(this);
+    this.#stateMachine().watchKeys(this);
     if (leftMs === 0) {
       // A client has gone or could not take its offer, so the offer goes to the next client.
       for (const key of waited) this.#dropFirst(key);
@@ -155,9 +155,9 @@ export class BlockedClients implements KeyWatch {
     return this.#written.size > 0;
   }
 
-  look(isTake: boolean): void {
+  serveBlocked(isBlockingCommand: boolean): void {
     const nowMs = this.#env.monotonicMs();
-    for (const key of this.#written) this.#shareOut(key, isTake, nowMs);
+    for (const key of this.#written) this.#shareOut(key, isBlockingCommand, nowMs);
     this.#written.clear();
     this.#shareFreed(nowMs);
   }
@@ -171,15 +171,16 @@ export class BlockedClients implements KeyWatch {
   }
 
   /**
-   * `isTake` says that a blocking command wrote the key, so it has taken the first offer if the key has shrunk. Only
-   * clients whose situation has changed are touched, because thousands may be blocked on one key and this runs for
-   * every element taken.
+   * `isBlockingCommand` says that a blocking command wrote the key, so it has taken the first offer if the key has
+   * shrunk. Only clients whose situation has changed are touched, because thousands may be blocked on one key and this
+   * runs for every element taken.
    */
-  #shareOut(key: WaitedKey, isTake: boolean, nowMs: number): void {
+  #shareOut(key: WaitedKey, isBlockingCommand: boolean, nowMs: number): void {
     const { waiters, next, shares } = key;
     const count = this.#countOf(key);
     // BLMOVE may push the element back onto the same list.
-    if (isTake && (count < key.count || (count === key.count && key.kind === RowKind.list))) this.#dropFirst(key);
+    if (isBlockingCommand && (count < key.count || (count === key.count && key.kind === RowKind.list)))
+      this.#dropFirst(key);
     key.count = count;
     if (count === FOR_ALL || (key.mark !== undefined && servesAllWaiters(key.mark))) {
       // Every XREAD client gets all new entries.
@@ -236,7 +237,7 @@ export class BlockedClients implements KeyWatch {
   #countOf({ kind, slot, key, mark }: WaitedKey): number {
     const spec = mark !== undefined ? entriesReady : kind === RowKind.list ? LLEN : ZCARD;
     const args = mark === undefined ? [key] : [key, mark];
-    const reply = this.#machine().reads.run(spec, slot, args, 0, COMMAND_WORK_BYTES_MAX, 0);
+    const reply = this.#stateMachine().reads.run(spec, slot, args, 0, COMMAND_WORK_BYTES_MAX, 0);
     const isShared = mark === undefined || !servesAllWaiters(mark);
     // A value that is not in memory may have elements. The woken client finds out.
     if (reply === NOT_RESIDENT) return isShared ? 1 : FOR_ALL;
@@ -286,13 +287,13 @@ export class BlockedClients implements KeyWatch {
     for (const key of this.#keys.values()) {
       if (key.shares.length === 0 && key.next.first === undefined && key.waiters.first === undefined) this.#forget(key);
     }
-    if (this.#keys.size === 0) this.#machine().watchKeys(undefined);
+    if (this.#keys.size === 0) this.#stateMachine().watchKeys(undefined);
     this.#answer();
   }
 
   /** The replica no longer leads. All polls end, and the nodes poll the new leader. */
   giveUp(): void {
-    this.#machine().watchKeys(undefined);
+    this.#stateMachine().watchKeys(undefined);
     for (const waiter of this.#waiters) this.#end(waiter, NOT_YET);
     for (const waited of this.#keys.values()) this.#forget(waited);
     this.#written.clear();

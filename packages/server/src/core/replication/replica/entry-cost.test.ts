@@ -183,7 +183,7 @@ class Leader {
       ...known,
       run: (context, at, args) => {
         // All rows of the entry are in memory, and nothing of it is done.
-        if (this.machine.applied.done === 0) this.cost.held = this.#held(this.#applying as Batch);
+        if (this.machine.applied.commandsApplied === 0) this.cost.held = this.#held(this.#applying as Batch);
         if (known.commandsIn === undefined) {
           for (const key of level1.valuesOf(known, args)) this.cost.looked += context.lengthOf(at, key) as number;
           this.cost.plainWork += level1.workOf(context, at, known, args) as number;
@@ -209,7 +209,7 @@ class Leader {
     const data = this.proposals.next(++this.#ticket, this.#nowMs);
     this.#last += 1;
     this.log.push({ index: index(this.#last), term: TERM, kind: EntryKind.normal, data });
-    this.proposals.placed(this.#ticket, TERM, index(this.#last));
+    this.proposals.accepted(this.#ticket, TERM, index(this.#last));
   }
 
   /** The core refuses the next batch; it and what waits behind it come again. */
@@ -230,7 +230,7 @@ class Leader {
   apply(): { readonly batch: Batch; readonly cost: Cost } | undefined {
     const entry = this.log.shift();
     if (entry === undefined) return undefined;
-    const batch = this.proposals.at(entry).own as Batch;
+    const batch = this.proposals.matchCommitted(entry).own as Batch;
     this.#applying = batch;
     const replies = { reply: (at: number, reply: Reply): void => batch.reply(at, reply) };
     this.cost = new Cost();

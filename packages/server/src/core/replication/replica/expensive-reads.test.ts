@@ -106,9 +106,9 @@ test("rows that are not in memory are fetched; then the read costs what they do"
 
 test("an EXEC that reads much is done in parts, and all its replies are of one moment", () => {
   const world = new World("a", "b");
-  const read = world.machine.reads.run.bind(world.machine.reads);
+  const read = world.stateMachine.reads.run.bind(world.stateMachine.reads);
   let parts = 0;
-  world.machine.reads.run = (...args) => {
+  world.stateMachine.reads.run = (...args) => {
     parts += 1;
     world.iterationMs += ADMISSION_LIMITS.iterationMs;
     return read(...args);
@@ -146,7 +146,7 @@ test("an EXEC that reads much is done in parts, and all its replies are of one m
   const replaced = exec();
   world.pass();
   const { slot } = world.read("a").request;
-  world.space.put(slot, latin1Bytes("a"), world.space.get(slot, latin1Bytes("b")) as Row);
+  world.keyspace.put(slot, latin1Bytes("a"), world.keyspace.get(slot, latin1Bytes("b")) as Row);
   world.write("set small x");
   world.serving.stateReplaced();
   for (let pass = 2; pass <= 5; pass += 1) world.pass();
@@ -213,8 +213,8 @@ test("a read that nobody waits for any more is not run", () => {
 test("what another node forwarded is asked for again before that takes it for lost, many at a time", () => {
   const world = new World("a");
   const postponed: number[] = [];
-  const giveBack = (): void => expect.fail("its way is right");
-  const forwarded = { giveBack, postpone: (bytes: number) => void postponed.push(bytes) };
+  const returnToSender = (): void => expect.fail("its way is right");
+  const forwarded = { returnToSender, postpone: (bytes: number) => void postponed.push(bytes) };
   world.serve(...world.of(1, ["bitcount a", "bitcount a"], forwarded), ...world.of(2, ["bitcount a"]));
   world.serving.tick(FORWARD_RETRY_MS / 2);
   expect(postponed).toEqual([]);

@@ -1,5 +1,6 @@
 /**
- * One member of one Raft group. It turns requests into proposals and ReadIndex rounds, and committed entries into replies.
+ * One member of one Raft group. It turns requests into proposals and ReadIndex rounds, and committed entries into
+ * replies.
  *
  * Invariants
  * - A write is acknowledged only after its entry has been applied here, and so after a quorum has it on disk.
@@ -12,8 +13,8 @@
  * - Once the Raft core has accepted a snapshot, no entry that the snapshot includes is applied.
  * - The leader limits the memory and the work of applying an entry when it builds the entry.
  *
- * This folder does not find leaders (`leadership/` and `routing/` do). It does not keep time or write the WAL: the node does that for all
- * of its replicas.
+ * This folder does not find leaders (`leadership/` and `routing/` do). It does not keep time or write the WAL: the node
+ * does that for all of its replicas.
  */
 export { positionWithoutRows, type RecoveryPlan, recoverGroup } from "./recover.ts";
 export { type HostingNode, Replica } from "./replica.ts";

@@ -33,8 +33,8 @@ export const MATCH_STEPS_MAX = 500_000;
 const RANDOM_KEY_STEPS_MAX = 10_000;
 
 interface ReadReplica {
-  readonly machine: StateMachine;
-  readonly space: Keyspace;
+  readonly stateMachine: StateMachine;
+  readonly keyspace: Keyspace;
 }
 
 /** The times by which a read judges whether a key has expired. */
@@ -68,41 +68,43 @@ export class KeyReads {
     this.#node = node;
     this.#replica = replica;
     this.#places = new ScanCursors(node.env);
-    this.waits = new BlockedClients(node.env, () => replica.machine);
+    this.waits = new BlockedClients(node.env, () => replica.stateMachine);
   }
 
   /** `done` may be called before this method returns. It is never called if the read finds corruption. */
   read({ spec, slot: at }: Request, args: readonly Uint8Array[], clockMs: number, done: Done): void {
     if (spec === KEY_WAIT) return this.waits.add(at, args, (reply) => done(reply, false));
-    const { machine } = this.#replica;
-    const { logTimeMs } = machine.applied;
+    const { stateMachine } = this.#replica;
+    const { logTimeMs } = stateMachine.applied;
     const now: Now = { logTimeMs, clockMs: Math.max(logTimeMs, clockMs) };
     const database = databaseOf(at);
     if (spec === KEY_PAGE) this.#page(database, hashSlotOf(at), args, now, done);
     else if (spec === RANDOM_KEY) this.#random(database, now, done);
     else
       done(
-        integer(spec === SHARD_KEYS ? machine.keyspace.database(database).keys : machine.keyspace.keysInSlot(at)),
+        integer(
+          spec === SHARD_KEYS ? stateMachine.keyspace.database(database).keys : stateMachine.keyspace.keysInSlot(at),
+        ),
         false,
       );
   }
 
   /** Returns undefined if the database has no keys. */
   #keysOf(database: number): Database | undefined {
-    const { machine, space } = this.#replica;
-    return space.database(machine.keyspace.database(database).number);
+    const { stateMachine, keyspace } = this.#replica;
+    return keyspace.database(stateMachine.keyspace.database(database).number);
   }
 
   #page(database: number, slot: Slot, args: readonly Uint8Array[], now: Now, done: Done): void {
     const request = decodeKeyPageRequest(args);
     assert(request !== undefined, "the arguments of a read were checked when it was admitted");
     const after = this.#placeOf(slot, request.place);
-    const space = this.#keysOf(database);
-    if (space === undefined) return done(NO_KEYS, false);
+    const keyspace = this.#keysOf(database);
+    if (keyspace === undefined) return done(NO_KEYS, false);
     // A small slot is returned whole, so the page must have room for all its keys.
     const keysMax = this.#isSmall(database, slot) ? Math.max(request.keysMax, SMALL_SLOT_KEYS) : request.keysMax;
     const range = { after, toSlot: request.toSlot, keysMax, withExpiries: this.#hasExpiries(database) };
-    this.#node.store.keys(space, range, (page) => {
+    this.#node.store.keys(keyspace, range, (page) => {
       // A snapshot was installed before the page was read.
       if (page === undefined) return this.#page(database, slot, args, now, done);
       const { keys, examined, next, undecided } = this.#take(database, page, after, request, now);
@@ -119,11 +121,11 @@ export class KeyReads {
   }
 
   #isSmall(database: number, slot: Slot): boolean {
-    return this.#replica.machine.keyspace.keysInSlot(inDatabase(database, slot)) <= SMALL_SLOT_KEYS;
+    return this.#replica.stateMachine.keyspace.keysInSlot(inDatabase(database, slot)) <= SMALL_SLOT_KEYS;
   }
 
   #hasExpiries(database: number): boolean {
-    return this.#replica.machine.keyspace.database(database).expiring > 0;
+    return this.#replica.stateMachine.keyspace.database(database).expiring > 0;
   }
 
   /** Ends the reply between two slots if possible, because then no cursor has to be remembered. */
@@ -169,11 +171,13 @@ export class KeyReads {
    * their number is limited.
    */
   #random(database: number, { clockMs }: Now, done: Done): void {
-    const { machine } = this.#replica;
-    const { keys } = machine.keyspace.database(database);
+    const { stateMachine } = this.#replica;
+    const { keys } = stateMachine.keyspace.database(database);
     if (keys === 0) return done(NIL, false);
-    const slot = machine.keyspace.slotOfKey(this.#draw(keys), database);
-    const steps = this.#draw(Math.min(machine.keyspace.keysInSlot(inDatabase(database, slot)), RANDOM_KEY_STEPS_MAX));
+    const slot = stateMachine.keyspace.slotOfKey(this.#draw(keys), database);
+    const steps = this.#draw(
+      Math.min(stateMachine.keyspace.keysInSlot(inDatabase(database, slot)), RANDOM_KEY_STEPS_MAX),
+    );
     const after = { slot, key: undefined };
     this.#step(database, after, steps, clockMs, (key) => done(key === undefined ? NIL : bulk(key), false));
   }
@@ -185,11 +189,11 @@ export class KeyReads {
     clockMs: number,
     done: (key: Uint8Array | undefined) => void,
   ): void {
-    const space = this.#keysOf(database);
-    if (space === undefined) return done(undefined);
+    const keyspace = this.#keysOf(database);
+    if (keyspace === undefined) return done(undefined);
     const withExpiries = this.#hasExpiries(database);
     const range = { after, toSlot: after.slot, keysMax: KEY_PAGE_KEYS_MAX, withExpiries };
-    this.#node.store.keys(space, range, (page) => {
+    this.#node.store.keys(keyspace, range, (page) => {
       if (page === undefined) return this.#step(database, after, steps, clockMs, done);
       const { keys, complete, upTo } = page;
       if (steps >= keys.length && !complete) return this.#step(database, upTo, steps - keys.length, clockMs, done);

@@ -14,15 +14,15 @@ export type LengthNow = (slot: Slot, key: Uint8Array, mayMove: boolean) => numbe
  */
 export class LengthsInFlight implements FutureLengths {
   readonly #now: LengthNow;
-  readonly #gathered: () => number;
+  readonly #cumulativeBytes: () => number;
   #settled = 0;
-  /** The value of `gathered` when the last write arrived that may move values between keys. */
+  /** The value of `cumulativeBytes` when the last write arrived that may move values between keys. */
   #movedAt = -1;
 
-  /** `gathered` returns the bytes and the `growth` of all writes so far. It never decreases. */
-  constructor(now: LengthNow, gathered: () => number) {
+  /** `cumulativeBytes` returns the bytes and the `growth` of all writes so far. It never decreases. */
+  constructor(now: LengthNow, cumulativeBytes: () => number) {
     this.#now = now;
-    this.#gathered = gathered;
+    this.#cumulativeBytes = cumulativeBytes;
   }
 
   longest(slot: Slot, key: Uint8Array): number {
@@ -30,18 +30,18 @@ export class LengthsInFlight implements FutureLengths {
     if (now === undefined) return VALUE_BYTES_MAX;
     // A short INCRBYFLOAT can produce hundreds of digits, so every value is assumed to be as long as the longest
     // number.
-    return Math.min(VALUE_BYTES_MAX, Math.max(now, NUMBER_BYTES_MAX) + this.#gathered() - this.#settled);
+    return Math.min(VALUE_BYTES_MAX, Math.max(now, NUMBER_BYTES_MAX) + this.#cumulativeBytes() - this.#settled);
   }
 
   moves(): void {
-    this.#movedAt = this.#gathered();
+    this.#movedAt = this.#cumulativeBytes();
   }
 
   /**
    * Records that all writes up to this value of `cumulativeBytes` have been applied or never will be. Writes that are
    * dropped without this call keep counting until a later call covers them.
    */
-  settled(gathered: number): void {
-    this.#settled = gathered;
+  settled(cumulativeBytes: number): void {
+    this.#settled = cumulativeBytes;
   }
 }

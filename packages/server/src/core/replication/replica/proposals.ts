@@ -39,7 +39,7 @@ export class Proposals {
    */
   constructor(lengthNow: LengthNow, entryCostMax?: number, inFlightCostMax: number = INFLIGHT_COST_MAX) {
     this.#costMax = inFlightCostMax;
-    const lengths = new LengthsInFlight(lengthNow, () => this.#builder.gathered);
+    const lengths = new LengthsInFlight(lengthNow, () => this.#builder.cumulativeBytes);
     this.#lengths = lengths;
     this.#builder = new BatchBuilder(
       ({ spec, slot }, args) => estimatedCostOf(spec, slot, args, lengths),
@@ -88,13 +88,13 @@ export class Proposals {
 
   /** Removes and returns all writes that have not been proposed, in order. */
   takeUnproposed(): Rerouted[] {
-    return this.#builder.take(0).flatMap((batch) => batch.takeBack());
+    return this.#builder.take(0).flatMap((batch) => batch.withdraw());
   }
 
   // --- Results from the Raft core
 
-  placed(ticket: number, term: Term, index: Index): void {
-    const batch = this.#answered(ticket);
+  accepted(ticket: number, term: Term, index: Index): void {
+    const batch = this.#takeProposing(ticket);
     batch.term = term;
     batch.index = index;
     this.#outstanding.push(batch);
@@ -103,10 +103,10 @@ export class Proposals {
 
   /** The Raft core has dropped the batch. Returns its writes and all later ones, in order. */
   dropped(ticket: number): Rerouted[] {
-    return this.#answered(ticket).takeBack().concat(this.takeUnproposed());
+    return this.#takeProposing(ticket).withdraw().concat(this.takeUnproposed());
   }
 
-  #answered(ticket: number): Batch {
+  #takeProposing(ticket: number): Batch {
     const proposing = this.#proposing;
     assert(proposing?.ticket === ticket, "the core answers for what was proposed last");
     this.#proposing = undefined;
@@ -121,8 +121,8 @@ export class Proposals {
    * batch.
    */
   get hasWritesInDoubt(): boolean {
-    if (this.#proposing?.batch.answered === false || this.#applying?.answered === false) return true;
-    return this.#outstanding.some((batch) => !batch.answered);
+    if (this.#proposing?.batch.isCompleted === false || this.#applying?.isCompleted === false) return true;
+    return this.#outstanding.some((batch) => !batch.isCompleted);
   }
 
   /**
@@ -133,7 +133,7 @@ export class Proposals {
    * it, because terms never decrease along the log. Waiting for the batch's own index could take for ever: a new leader
    * proposes nothing until its batches of older terms are resolved.
    */
-  at(entry: Entry): { readonly own: Batch | undefined; readonly lost: readonly Rerouted[] } {
+  matchCommitted(entry: Entry): { readonly own: Batch | undefined; readonly lost: readonly Rerouted[] } {
     const lost: Rerouted[] = [];
     let own: Batch | undefined;
     for (let batch = this.#outstanding[0]; batch !== undefined; batch = this.#outstanding[0]) {
@@ -146,8 +146,8 @@ export class Proposals {
         this.#applying = batch;
         break;
       }
-      this.#lengths.settled(batch.gathered);
-      lost.push(...batch.takeBack());
+      this.#lengths.settled(batch.cumulativeBytes);
+      lost.push(...batch.withdraw());
     }
     return { own, lost };
   }
@@ -158,29 +158,31 @@ export class Proposals {
    */
   applied(): void {
     if (this.#applying === undefined) return;
-    this.#lengths.settled(this.#applying.gathered);
+    this.#lengths.settled(this.#applying.cumulativeBytes);
     this.#applying = undefined;
   }
 
-  /** Fails the writes that arrived before `arrivedBeforeMs`, with a reply that says whether they may still take effect. */
+  /**
+   * Fails the writes that arrived before `arrivedBeforeMs`, with a reply that says whether they may still take effect.
+   */
   expire(arrivedBeforeMs: number): void {
     // These were never proposed, because the store is full or earlier writes are in doubt.
-    for (const batch of this.#builder.takeOlder(arrivedBeforeMs)) batch.refuseAll(NOT_BEGUN);
+    for (const batch of this.#builder.takeOlder(arrivedBeforeMs)) batch.rejectAll(NOT_BEGUN);
     if (this.#applying !== undefined && this.#applying.arrivedMs < arrivedBeforeMs)
-      this.#applying.answerAll(INDETERMINATE);
+      this.#applying.completeAll(INDETERMINATE);
     for (const batch of this.#outstanding) {
       if (batch.arrivedMs >= arrivedBeforeMs) break;
       mark("replica: write timed out");
-      batch.answerAll(INDETERMINATE);
+      batch.completeAll(INDETERMINATE);
     }
   }
 
   /** Fails all proposed writes as INDETERMINATE, because this replica will not learn whether they are committed. */
   fail(): void {
-    this.#proposing?.batch.answerAll(INDETERMINATE);
-    this.#applying?.answerAll(INDETERMINATE);
+    this.#proposing?.batch.completeAll(INDETERMINATE);
+    this.#applying?.completeAll(INDETERMINATE);
     this.#applying = undefined;
-    for (const batch of this.#outstanding) batch.answerAll(INDETERMINATE);
+    for (const batch of this.#outstanding) batch.completeAll(INDETERMINATE);
     this.#outstanding = [];
     this.#cost = 0;
   }

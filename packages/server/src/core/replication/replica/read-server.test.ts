@@ -129,7 +129,7 @@ test("an entry with the time that cannot be proposed, or is lost, sends its read
   world.write("pexpire k 100");
   world.clockMs += 100;
   world.get("k");
-  world.proposed.splice(0)[0]?.giveBack?.();
+  world.proposed.splice(0)[0]?.returnToSender?.();
   world.get("k");
   world.proposed.splice(0)[0]?.complete({ type: "error", kind: "INDETERMINATE", text: "" });
   expect(world.rerouted).toEqual(["k", "k"]);
@@ -138,7 +138,7 @@ test("an entry with the time that cannot be proposed, or is lost, sends its read
 
 test("what a read looked for counts once, when it is answered, however often it was tried", () => {
   const world = new ServingWorld();
-  const counts = (): number[] => [world.keyspace.hits, world.keyspace.misses];
+  const counts = (): number[] => [world.statistics.hits, world.statistics.misses];
   world.write("set k v");
   world.get("k");
   world.get("none");

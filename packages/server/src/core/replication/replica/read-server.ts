@@ -9,8 +9,8 @@ import type { NodeServices, Request, Rerouted } from "./types.ts";
 /** What serving reads needs of the replica. */
 export interface ServingReplica {
   readonly group: GroupId;
-  readonly machine: StateMachine;
-  readonly space: Keyspace;
+  readonly stateMachine: StateMachine;
+  readonly keyspace: Keyspace;
   readonly leads: boolean;
 }
 
@@ -116,7 +116,7 @@ export class ReadServer {
     let untilMs = Number.POSITIVE_INFINITY;
     let isLate = false;
     for (const read of reads) {
-      if (count % PREFETCH_KEYS_MAX === 0 && !isLate) this.#replica.machine.reads.warm?.(reads, count);
+      if (count % PREFETCH_KEYS_MAX === 0 && !isLate) this.#replica.stateMachine.reads.warm?.(reads, count);
       this.#seed = (this.#seed + 0x9e37_79b9) | 0;
       const seed = (this.#seed + nowMs) | 0;
       if (isLate || !this.#answer(read, stale, nowMs, seed)) {
@@ -155,7 +155,9 @@ export class ReadServer {
     const late = this.#takeWaiting(({ read: { arrivedMs, request }, parts }) => {
       // A transaction that has begun will be answered soon.
       if (parts !== undefined) return false;
-      return request.giveBack !== undefined && request.postpone !== undefined && nowMs - arrivedMs >= FORWARDED_WAIT_MS;
+      return (
+        request.returnToSender !== undefined && request.postpone !== undefined && nowMs - arrivedMs >= FORWARDED_WAIT_MS
+      );
     });
     for (const { request } of late) request.postpone?.(POSTPONED_READ_BYTES);
   }
@@ -172,7 +174,7 @@ export class ReadServer {
 
   /** A snapshot has replaced the state. Reads in flight continue on the new one. */
   stateReplaced(): void {
-    this.#replacedAt = this.#replica.machine.applied.place;
+    this.#replacedAt = this.#replica.stateMachine.applied.place;
   }
 
   /** Takes back the reads that need a leader, because this replica no longer leads. */
@@ -220,13 +222,13 @@ export class ReadServer {
     const { request, args } = read;
     const { admission } = this.#node;
     if (request.spec.opcode >= Opcode.keyPage || admission.holds(request.client)) return false;
-    const { machine } = this.#replica;
-    const reply = machine.reads.run(request.spec, request.slot, args, nowMs, admission.limits.freeReadBytes, seed);
-    if (reply === NOT_RESIDENT ? machine.reads.stopped : machine.reads.undecided && !stale) return false;
+    const { stateMachine } = this.#replica;
+    const reply = stateMachine.reads.run(request.spec, request.slot, args, nowMs, admission.limits.freeReadBytes, seed);
+    if (reply === NOT_RESIDENT ? stateMachine.reads.stopped : stateMachine.reads.undecided && !stale) return false;
     admission.foregroundLoad.reads += 1;
     if (reply === NOT_RESIDENT) this.#fetch(new PendingRead(this, read, stale, seed));
     else {
-      machine.reads.commit();
+      stateMachine.reads.commit();
       request.complete(reply);
     }
     return true;
@@ -246,7 +248,7 @@ export class ReadServer {
 
   /** Returns false, without effect, if the read needs more work than `workMax`. */
   #try(serving: PendingRead, nowMs: number, workMax: number): boolean {
-    const { machine } = this.#replica;
+    const { stateMachine } = this.#replica;
     const { request, args } = serving.read;
     if (request.spec.opcode >= Opcode.keyPage) {
       this.#readKeys(serving, nowMs);
@@ -256,19 +258,19 @@ export class ReadServer {
     // moment, so a read that took a new time for each attempt might never finish.
     const clockMs = Math.min(serving.clockMs ?? nowMs, nowMs);
     const parts = workMax === Number.POSITIVE_INFINITY ? this.#partsOf(serving, clockMs) : undefined;
-    const reply = machine.reads.run(request.spec, request.slot, args, clockMs, workMax, serving.seed, parts);
-    if (reply === NOT_RESIDENT && machine.reads.stopped) return false;
+    const reply = stateMachine.reads.run(request.spec, request.slot, args, clockMs, workMax, serving.seed, parts);
+    if (reply === NOT_RESIDENT && stateMachine.reads.stopped) return false;
     serving.parts = undefined;
     if (reply === NOT_RESIDENT) {
       this.#fetch(serving);
-    } else if (machine.reads.undecided && !serving.stale) {
+    } else if (stateMachine.reads.undecided && !serving.stale) {
       serving.clockMs = clockMs;
       this.#decide(serving);
     } else {
-      const { place } = machine.applied;
+      const { place } = stateMachine.applied;
       const { since = place } = serving;
       if (this.#changedSince(serving, since)) request.retried?.();
-      machine.reads.commit();
+      stateMachine.reads.commit();
       release(serving);
       request.complete(reply);
     }
@@ -277,17 +279,17 @@ export class ReadServer {
 
   /** Whether the read may see something else now than it did at the applied place `since`. */
   #changedSince({ read: { request, args } }: PendingRead, since: number): boolean {
-    const { machine } = this.#replica;
-    if (machine.applied.place === since) return false;
+    const { stateMachine } = this.#replica;
+    if (stateMachine.applied.place === since) return false;
     // A snapshot does not say what happened before it: SWAPDB, for example, changes no row's version.
-    return since < this.#replacedAt || machine.reads.changedSince(request.spec, request.slot, args, since);
+    return since < this.#replacedAt || stateMachine.reads.changedSince(request.spec, request.slot, args, since);
   }
 
   /** The progress of an expensive read-only transaction. It starts again if something that it reads has changed. */
   #partsOf(serving: PendingRead, clockMs: number): SlicedRead | undefined {
-    const { machine } = this.#replica;
+    const { stateMachine } = this.#replica;
     if (serving.read.request.spec.commandsIn === undefined) return undefined;
-    const { place } = machine.applied;
+    const { place } = stateMachine.applied;
     const since = serving.partsPlace;
     serving.partsPlace = place;
     if (serving.parts !== undefined) {
@@ -309,10 +311,10 @@ export class ReadServer {
    */
   #fetch(serving: PendingRead): void {
     mark("replica: read fetches its rows");
-    const { machine, space } = this.#replica;
-    serving.since ??= machine.applied.place;
+    const { stateMachine, keyspace } = this.#replica;
+    serving.since ??= stateMachine.applied.place;
     this.#fetching.add(serving);
-    space.fetch(machine.reads.missing, (pins) => {
+    keyspace.fetch(stateMachine.reads.missing, (pins) => {
       // The read has been rerouted meanwhile.
       if (!this.#fetching.delete(serving)) return pins.release();
       serving.pinned ??= [];
@@ -341,7 +343,7 @@ export class ReadServer {
   #decide(serving: PendingRead): void {
     if (!this.#replica.leads) return this.#reroute([release(serving)]);
     mark("replica: read waits for log time");
-    serving.since ??= this.#replica.machine.applied.place;
+    serving.since ??= this.#replica.stateMachine.applied.place;
     this.#undecided.push(serving);
     if (this.#undecided.length > 1) return;
     const reroute = (): void => this.#reroute(this.#takeUndecided());
@@ -358,7 +360,7 @@ export class ReadServer {
       redirect: false,
       stale: false,
       complete,
-      giveBack: reroute,
+      returnToSender: reroute,
     };
     this.#writer.submitWrite(request, NO_ARGS);
   }

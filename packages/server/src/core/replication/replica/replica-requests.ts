@@ -32,8 +32,9 @@ export class ReplicaRequests {
     this.#replica = replica;
     this.#serving = new ReadServer(node, replica, this);
     this.proposals = new Proposals((slot, key, mayMove) => {
-      const { applied, level, keyspace } = replica.machine;
-      // From level 2 on rows are fetched command by command, so the length of a row that is not in memory does not matter.
+      const { applied, level, keyspace } = replica.stateMachine;
+      // From level 2 on rows are fetched command by command, so the length of a row that is not in memory does not
+      // matter.
       if (level > LEVEL_1) return keyspace.lengthOf(slot, key) ?? 0;
       // Until the leader has applied an entry of its own term, entries of earlier leaders may still change any value.
       return applied.term === replica.term && !mayMove ? keyspace.lengthOf(slot, key) : undefined;
@@ -62,7 +63,7 @@ export class ReplicaRequests {
   }
 
   submitWrite(request: Request, args: readonly Uint8Array[]): void {
-    this.proposals.add(request, args, this.#node.env, this.#replica.machine.level);
+    this.proposals.add(request, args, this.#node.env, this.#replica.stateMachine.level);
     this.#replica.wake();
   }
 
@@ -79,7 +80,7 @@ export class ReplicaRequests {
   // --- Proposals and ReadIndex rounds
 
   /** Hands the waiting writes to the Raft core as a proposal, and the waiting reads as a ReadIndex round. */
-  feed(): void {
+  submitToRaft(): void {
     if (!this.#replica.leads) return;
     const node = this.#node;
     if (this.#mayPropose()) this.#propose();
@@ -92,7 +93,7 @@ export class ReplicaRequests {
   }
 
   /** Whether `submitToRaft` has something to submit now. */
-  get wantsFeed(): boolean {
+  get wantsToSubmit(): boolean {
     return this.#replica.leads && (this.#mayPropose() || this.#reads.mayBegin);
   }
 
@@ -107,7 +108,7 @@ export class ReplicaRequests {
   }
 
   onProposed(ticket: number, term: Term, index: Index): void {
-    this.proposals.placed(ticket, term, index);
+    this.proposals.accepted(ticket, term, index);
     if (this.#replica.leads && this.#mayPropose()) this.#propose();
   }
 
@@ -145,7 +146,7 @@ export class ReplicaRequests {
    * Removes and returns the requests that need a leader and have had no effect. Proposed writes stay, because the next
    * leader may commit them.
    */
-  takeAfterLeadership(): Rerouted[] {
+  takeOnStepDown(): Rerouted[] {
     // Until the Raft core has accepted or dropped the pending batch, later writes stay too. Otherwise they could
     // overtake that batch.
     const writes = this.proposals.awaitsCore ? [] : this.proposals.takeUnproposed();

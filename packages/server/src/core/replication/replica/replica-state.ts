@@ -21,12 +21,12 @@ export interface StateEvents {
 }
 
 /**
- * One generation of a replica's state: its keyspace in the store, the state machine on it, the apply queue, and the leader jobs. It
- * tracks how much of the state is durable. Installing a snapshot replaces the whole object.
+ * One generation of a replica's state: its keyspace in the store, the state machine on it, the apply queue, and the
+ * leader jobs. It tracks how much of the state is durable. Installing a snapshot replaces the whole object.
  */
 export class ReplicaState implements KeyspaceOwner {
-  readonly space: Keyspace;
-  machine: StateMachine;
+  readonly keyspace: Keyspace;
+  stateMachine: StateMachine;
   applier: Applier;
   /** The applied index that the store has durably flushed. */
   durable: Index;
@@ -40,22 +40,22 @@ export class ReplicaState implements KeyspaceOwner {
   readonly #requests: ReplicaRequests;
 
   /** The caller must call `attach` as soon as `replica` refers to this state. */
-  constructor(node: NodeServices, replica: ReplicaView & StateEvents, requests: ReplicaRequests, space: Keyspace) {
+  constructor(node: NodeServices, replica: ReplicaView & StateEvents, requests: ReplicaRequests, keyspace: Keyspace) {
     this.#node = node;
     this.#replica = replica;
     this.#requests = requests;
-    this.space = space;
-    this.machine = node.createStateMachine(space);
-    this.durable = this.machine.applied.index;
+    this.keyspace = keyspace;
+    this.stateMachine = node.createStateMachine(keyspace);
+    this.durable = this.stateMachine.applied.index;
     this.#inTables = this.durable;
-    this.applier = new Applier(node, replica, space, this.machine, requests.proposals);
-    this.#jobs = this.machine.leaderJobs(node, requests);
+    this.applier = new Applier(node, replica, keyspace, this.stateMachine, requests.proposals);
+    this.#jobs = this.stateMachine.leaderJobs(node, requests);
   }
 
   attach(): void {
     // A replica that applies nothing is never flushed, and a peer may still need a snapshot of it.
-    this.#replica.onFrozen(this.machine.applied);
-    this.space.setOwner(this);
+    this.#replica.onFrozen(this.stateMachine.applied);
+    this.keyspace.setOwner(this);
   }
 
   /**
@@ -64,7 +64,7 @@ export class ReplicaState implements KeyspaceOwner {
    * rows were discarded.
    */
   get releasable(): Index {
-    return this.space.corruption === undefined ? this.#inTables : (keptAfter(this.space) ?? this.#inTables);
+    return this.keyspace.corruption === undefined ? this.#inTables : (keptAfter(this.keyspace) ?? this.#inTables);
   }
 
   tickJobs(nowMs: number): void {
@@ -75,31 +75,33 @@ export class ReplicaState implements KeyspaceOwner {
     for (const job of this.#jobs) job.leadershipLost();
   }
 
-  /** The store has discarded the corrupt rows. From now on the state is only the applied position and the membership. */
+  /**
+   * The store has discarded the corrupt rows. From now on the state is only the applied position and the membership.
+   */
   becomeVoteOnly(): void {
-    const { applied } = this.machine;
-    putVoteOnlyRows(this.space, applied, applied.confState, applied.logTimeMs, applied.index);
-    this.machine = this.#node.createStateMachine(this.space);
-    this.applier = this.applier.continueWith(this.machine);
+    const { applied } = this.stateMachine;
+    putVoteOnlyRows(this.keyspace, applied, applied.confState, applied.logTimeMs, applied.index);
+    this.stateMachine = this.#node.createStateMachine(this.keyspace);
+    this.applier = this.applier.continueWith(this.stateMachine);
     this.stopJobs();
-    this.#jobs = this.machine.leaderJobs(this.#node, this.#requests);
+    this.#jobs = this.stateMachine.leaderJobs(this.#node, this.#requests);
   }
 
   // --- KeyspaceOwner
 
   get hasRows(): boolean {
-    return this.machine.hasRows;
+    return this.stateMachine.hasRows;
   }
 
   get isOnlyCopy(): boolean {
-    const { voters, votersOutgoing } = this.machine.applied.confState;
+    const { voters, votersOutgoing } = this.stateMachine.applied.confState;
     return voters.length === 1 && votersOutgoing.length === 0;
   }
 
   onFreeze(): void {
-    this.machine.freeze();
-    this.#frozenLogTimeMs = this.machine.applied.logTimeMs;
-    this.#replica.onFrozen(this.machine.applied);
+    this.stateMachine.freeze();
+    this.#frozenLogTimeMs = this.stateMachine.applied.logTimeMs;
+    this.#replica.onFrozen(this.stateMachine.applied);
   }
 
   onDurable(applied: Index): void {

@@ -126,7 +126,7 @@ class World {
         expect(this.replies.has(key)).toBe(false);
         this.replies.set(key, reply);
       },
-      ...(options.forwarded === true ? { giveBack: () => this.givenBack.push(key) } : {}),
+      ...(options.forwarded === true ? { returnToSender: () => this.givenBack.push(key) } : {}),
     };
     this.waiting.push({ request, args, arrivedMs: this.nowMs });
     this.drain();
@@ -138,7 +138,7 @@ class World {
       const { request, args } = this.waiting.shift() as Rerouted;
       this.replica.requests.submitWrite(request, args);
     }
-    this.replica.feed();
+    this.replica.submitToRaft();
   }
 
   /** As the router does it when another node leads. */
@@ -207,7 +207,7 @@ test("entries that are much work are applied over several passes, in order", () 
   const applied: number[] = [];
   while (world.applied.index < 8) {
     world.wakes = 0;
-    world.replica.work();
+    world.replica.applyAndServe();
     applied.push(world.applied.index);
     expect(world.wakes > 0).toBe(world.applied.index < 8);
   }
@@ -223,7 +223,7 @@ describe("what a leader knows of the lengths of values", () => {
     world.full = true;
     for (let n = 0; n < APPENDS; n += 1) world.write(`${world.log.length} ${n}`, { spec: APPEND });
     world.full = false;
-    world.replica.feed();
+    world.replica.submitToRaft();
     const counts: number[] = [];
     while (world.asked.length > 0) {
       counts.push(world.asked[0]?.keys.length as number);
@@ -294,29 +294,29 @@ describe("a store that is full", () => {
   test("entries that are committed wait for a flush: what they write may be much more than what they are", () => {
     const world = new World();
     world.replica.onCommitted([entry(1)]);
-    world.replica.work();
+    world.replica.applyAndServe();
     expect(world.applied.index).toBe(1);
 
     world.full = true;
     world.replica.onCommitted([entry(2), entry(3)]);
-    world.replica.work();
+    world.replica.applyAndServe();
     expect(world.applied.index).toBe(1);
     world.full = false;
     world.wakes = 0;
     world.owner.onDurable(index(1));
     expect(world.wakes).toBe(1);
-    world.replica.work();
+    world.replica.applyAndServe();
     expect(world.applied.index).toBe(3);
 
     // The flush may have been one of other groups; then a tick does it.
     world.full = true;
     world.replica.onCommitted([entry(4)]);
-    world.replica.work();
+    world.replica.applyAndServe();
     world.full = false;
     world.wakes = 0;
     world.tick();
     expect(world.wakes).toBeGreaterThan(0);
-    world.replica.work();
+    world.replica.applyAndServe();
     expect(world.applied.index).toBe(4);
     world.wakes = 0;
     world.owner.onDurable(index(4));
@@ -397,6 +397,6 @@ test("a replica takes so many reads and no more; the others wait where waiting i
     world.replica.requests.submitRead({ ...read, redirect: false, stale: false, complete: () => {} }, [], 0);
   }
   expect(world.replica.requests.accepts).toBe(false);
-  world.replica.feed();
+  world.replica.submitToRaft();
   expect(world.replica.requests.accepts).toBe(false);
 });

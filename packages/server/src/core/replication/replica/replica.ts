@@ -28,8 +28,8 @@ export interface HostingNode extends NodeServices {
 }
 
 /**
- * One member of a Raft group. This class follows the Raft role and the lifecycle, and connects the three parts that do the work:
- * `ReplicaRequests`, `ReplicaState` and `SnapshotTransfers`.
+ * One member of a Raft group. This class follows the Raft role and the lifecycle, and connects the three parts that do
+ * the work: `ReplicaRequests`, `ReplicaState` and `SnapshotTransfers`.
  */
 export class Replica implements ReplicaView, StateEvents {
   readonly group: GroupId;
@@ -47,7 +47,10 @@ export class Replica implements ReplicaView, StateEvents {
   stopped: SherdError | undefined;
   /** The highest index that all members are known to have. The WAL keeps later entries for the slower members. */
   heldByAll: Index = toIndex(0);
-  /** How many configuration changes this process has applied. Together with the term it identifies the present configuration. */
+  /**
+   * How many configuration changes this process has applied. Together with the term it identifies the present
+   * configuration.
+   */
   configurations = 0;
   /** When the leader's node last listed this group among those that it leads. */
   leaderHeardMs: number = Number.NEGATIVE_INFINITY;
@@ -57,26 +60,26 @@ export class Replica implements ReplicaView, StateEvents {
   /** The id of a proposed configuration change that the Raft core has neither accepted nor dropped yet. */
   #changeTicket: number | undefined;
 
-  constructor(node: HostingNode, space: Keyspace) {
+  constructor(node: HostingNode, keyspace: Keyspace) {
     this.#node = node;
-    this.group = space.group;
-    this.id = space.replica;
+    this.group = keyspace.group;
+    this.id = keyspace.replica;
     this.requests = new ReplicaRequests(node, this);
     this.transfers = new SnapshotTransfers(node, this);
-    this.#state = new ReplicaState(node, this, this.requests, space);
+    this.#state = new ReplicaState(node, this, this.requests, keyspace);
     this.#state.attach();
   }
 
-  get machine(): StateMachine {
-    return this.#state.machine;
+  get stateMachine(): StateMachine {
+    return this.#state.stateMachine;
   }
 
-  get space(): Keyspace {
-    return this.#state.space;
+  get keyspace(): Keyspace {
+    return this.#state.keyspace;
   }
 
   get applied(): Index {
-    return this.#state.machine.applied.index;
+    return this.#state.stateMachine.applied.index;
   }
 
   /** The applied index that the store has durably flushed. */
@@ -85,17 +88,20 @@ export class Replica implements ReplicaView, StateEvents {
   }
 
   get keys(): number {
-    return this.machine.keyspace.keys;
+    return this.stateMachine.keyspace.keys;
   }
 
-  /** The corruption for which the rows were discarded, if any. Such a replica votes and keeps its log, but never leads or serves. */
-  get damage(): SherdError | undefined {
-    return this.#state.space.corruption;
+  /**
+   * The corruption for which the rows were discarded, if any. Such a replica votes and keeps its log, but never leads
+   * or serves.
+   */
+  get corruption(): SherdError | undefined {
+    return this.#state.keyspace.corruption;
   }
 
   /** The replica has its group's state and may serve it. */
   get serves(): boolean {
-    return this.stopped === undefined && this.damage === undefined;
+    return this.stopped === undefined && this.corruption === undefined;
   }
 
   get leads(): boolean {
@@ -109,38 +115,38 @@ export class Replica implements ReplicaView, StateEvents {
   }
 
   /** Hands waiting requests to the Raft core. The node calls it once per iteration, before it runs the core. */
-  feed(): void {
-    this.requests.feed();
+  submitToRaft(): void {
+    this.requests.submitToRaft();
   }
 
-  get wantsFeed(): boolean {
-    return this.requests.wantsFeed;
+  get wantsToSubmit(): boolean {
+    return this.requests.wantsToSubmit;
   }
 
   /**
    * True if this is a new leader that must read rows from the engine to apply the entries of earlier terms. Its clients
    * wait meanwhile.
    */
-  get isAwaited(): boolean {
-    return this.#state.applier.needsEngine && this.leads && this.machine.applied.term < this.term;
+  get isLeaderCatchingUp(): boolean {
+    return this.#state.applier.needsEngine && this.leads && this.stateMachine.applied.term < this.term;
   }
 
   /** True if applying needs reads from the engine, and no client on this node waits for the result. */
-  get mayWait(): boolean {
+  get mayDeferApplying(): boolean {
     return this.#state.applier.needsEngine && !this.leads && !this.requests.hasWritesInDoubt;
   }
 
   /**
-   * Applies committed entries, replies to their writes and serves reads. The node calls it after the iteration's messages have been
-   * sent. Returns true if the time slice ended before all entries were applied.
+   * Applies committed entries, replies to their writes and serves reads. The node calls it after the iteration's
+   * messages have been sent. Returns true if the time slice ended before all entries were applied.
    */
-  work(): boolean {
+  applyAndServe(): boolean {
     if (this.stopped !== undefined) return false;
     const before = this.applied;
     const wasInDoubt = !this.leads && this.requests.hasWritesInDoubt;
-    let usedUp = false;
+    let isOutOfTime = false;
     try {
-      usedUp = this.#state.applier.run();
+      isOutOfTime = this.#state.applier.run();
     } catch (error) {
       if (!(error instanceof SherdError)) throw error;
       this.stop(error);
@@ -152,13 +158,13 @@ export class Replica implements ReplicaView, StateEvents {
     }
     if (wasInDoubt && !this.requests.hasWritesInDoubt) this.#node.settled(this);
     this.requests.serveReads(this.applied);
-    return usedUp;
+    return isOutOfTime;
   }
 
   tick(nowMs: number): void {
     if (this.stopped !== undefined) return;
     this.requests.resume();
-    if (this.damage !== undefined && this.#node.log.exceedsRetention(this.group)) return this.stopVoting();
+    if (this.corruption !== undefined && this.#node.log.exceedsRetention(this.group)) return this.stopVoting();
     this.transfers.tick();
     this.#state.tickJobs(nowMs);
     this.requests.tick(nowMs);
@@ -207,16 +213,16 @@ export class Replica implements ReplicaView, StateEvents {
   }
 
   #stepDown(): void {
-    const requests = this.requests.takeAfterLeadership();
+    const requests = this.requests.takeOnStepDown();
     this.transfers.stopSending();
     this.#state.stopJobs();
     this.#node.reroute(this.group, requests);
   }
 
   onReady(ready: Ready): void {
-    const { applier: applying } = this.#state;
-    if (ready.snapshot !== undefined) applying.supersede();
-    for (const entry of ready.entries) applying.prefetch(entry);
+    const { applier } = this.#state;
+    if (ready.snapshot !== undefined) applier.supersede();
+    for (const entry of ready.entries) applier.prefetch(entry);
   }
 
   onCommitted(entries: readonly Entry[]): void {
@@ -225,7 +231,7 @@ export class Replica implements ReplicaView, StateEvents {
   }
 
   onConfState(confState: ConfState): void {
-    const at = this.#state.applier.changed(confState);
+    const at = this.#state.applier.onConfChangeApplied(confState);
     if (at === undefined) return;
     this.configurations += 1;
     this.#node.raft.applied(this.group, at);
@@ -255,16 +261,16 @@ export class Replica implements ReplicaView, StateEvents {
   }
 
   /** The rows of a snapshot have been installed, so the state continues from the snapshot's position. */
-  replaceKeyspace(space: Keyspace): void {
-    const wasVoteOnly = this.damage !== undefined;
+  replaceKeyspace(keyspace: Keyspace): void {
+    const wasVoteOnly = this.corruption !== undefined;
     const { proposals } = this.requests;
     this.#state.applier.close();
     if (proposals.outstanding > 0) mark("replica: outcome lost with a snapshot");
     proposals.fail();
-    this.#state = new ReplicaState(this.#node, this, this.requests, space);
+    this.#state = new ReplicaState(this.#node, this, this.requests, keyspace);
     this.requests.onStateReplaced();
     this.#state.attach();
-    if (space.corruption !== undefined) this.#voteOnly(space.corruption);
+    if (keyspace.corruption !== undefined) this.#voteOnly(keyspace.corruption);
     else if (wasVoteOnly) this.#node.raft.abstain(this.group, false);
   }
 
@@ -272,12 +278,14 @@ export class Replica implements ReplicaView, StateEvents {
 
   /** The Raft core has opened the group. */
   opened(): void {
-    if (this.damage !== undefined) this.#voteOnly(this.damage);
+    if (this.corruption !== undefined) this.#voteOnly(this.corruption);
   }
 
-  /** If the store has discarded the rows, the replica goes on voting and keeps its log for as long as the WAL has room. */
+  /**
+   * If the store has discarded the rows, the replica goes on voting and keeps its log for as long as the WAL has room.
+   */
   onCorrupt(error: SherdError): void {
-    if (this.damage === undefined) return this.stop(error);
+    if (this.corruption === undefined) return this.stop(error);
     this.#state.becomeVoteOnly();
     this.transfers.stopSending();
     this.#voteOnly(error);
@@ -296,8 +304,8 @@ export class Replica implements ReplicaView, StateEvents {
    * again.
    */
   stopVoting(): void {
-    const { applied, damage } = this;
-    const detail = `${damage?.detail ?? ""} The log that group ${this.group} keeps instead takes too much of the disk.`;
+    const { applied, corruption } = this;
+    const detail = `${corruption?.detail ?? ""} The log that group ${this.group} keeps instead takes too much of the disk.`;
     this.stop(new SherdError("SHERD_STORE_DAMAGED", detail));
     this.#node.log.release(this.group, applied, toIndex(applied + 1));
   }

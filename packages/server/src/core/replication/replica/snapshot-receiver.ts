@@ -41,10 +41,10 @@ export class SnapshotReceiver {
     this.from = from;
     this.id = id;
     const name = `${from}:${snapshot}`;
-    const kept = node.store.keptChunks(replica.space, name) ?? 0;
+    const kept = node.store.keptChunks(replica.keyspace, name) ?? 0;
     this.#received = kept;
     this.#added = kept;
-    node.store.stage(replica.space, name, (stage) => {
+    node.store.stage(replica.keyspace, name, (stage) => {
       if (this.#phase === "closed") return stage.keep();
       this.#stage = stage;
       // The kept chunks have become corrupt meanwhile.

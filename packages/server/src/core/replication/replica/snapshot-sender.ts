@@ -111,7 +111,7 @@ export class SnapshotSender {
     if (this.#worksHere) {
       this.#workTicks += 1;
       if (this.#workTicks >= SNAPSHOT_WORK_TICKS_MAX || this.snapshot?.isLost === true) {
-        this.#letGo();
+        this.#closeSnapshot();
         this.giveUp();
       } else if (this.#workTicks % SNAPSHOT_KEEPALIVE_TICKS === 0) this.#send({ type: "alive", id: this.#id });
       return;
@@ -165,7 +165,7 @@ export class SnapshotSender {
     this.#phase = "opening";
     // The entries are pinned before the flush, because the WAL may drop whatever the flush makes durable.
     this.#pins.hold(this.peer, toIndex(this.#replica.durable + 1));
-    this.#node.store.openSnapshot(this.#replica.space, (reader) => {
+    this.#node.store.openSnapshot(this.#replica.keyspace, (reader) => {
       if (this.closed) return reader.close();
       this.#workDone();
       const position = this.#positionAt(reader.applied);
@@ -189,14 +189,14 @@ export class SnapshotSender {
     this.#replica.wake();
   }
 
-  #letGo(): void {
+  #closeSnapshot(): void {
     this.snapshot?.close();
     this.snapshot = undefined;
   }
 
   #close(arrived: boolean): void {
     this.#phase = arrived ? "installed" : "failed";
-    if (arrived) this.#letGo();
+    if (arrived) this.#closeSnapshot();
     // The Raft core must always get this report. Without it, it would wait for this peer for ever.
     if (this.#replica.stopped === undefined) {
       this.#node.raft.reportSnapshot(this.#replica.group, this.peer, arrived);

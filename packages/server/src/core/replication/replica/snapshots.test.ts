@@ -49,7 +49,7 @@ class World {
   readonly replica = {
     group: 1,
     durable: index(40),
-    space: {},
+    keyspace: {},
     stopped: undefined as unknown,
     get serves(): boolean {
       return this.stopped === undefined;

@@ -13,7 +13,7 @@ import type { NodeServices, ReplicaView } from "./types.ts";
 const FREEZES_KEPT = 8;
 
 interface InstallingReplica extends ReplicaView {
-  replaceKeyspace(space: Keyspace): void;
+  replaceKeyspace(keyspace: Keyspace): void;
 }
 
 /**
@@ -64,7 +64,7 @@ export class SnapshotTransfers {
     const held = this.#held;
     if (held?.peer !== peer) return undefined;
     if (this.#node.log.first(this.#replica.group) > held.position.index + 1) {
-      this.letGo();
+      this.closeKeptSnapshot();
       return undefined;
     }
     this.#held = undefined;
@@ -72,7 +72,7 @@ export class SnapshotTransfers {
   }
 
   /** Closes the snapshot that is kept open for another attempt. */
-  letGo(): void {
+  closeKeptSnapshot(): void {
     this.#held?.close();
     this.#held = undefined;
   }
@@ -95,7 +95,7 @@ export class SnapshotTransfers {
     this.#sender?.giveUp();
     this.#endSendingMaybe();
     // A healthy replica may lead again soon and keeps the snapshot open. A corrupt or stopped one will not.
-    if (!this.#replica.serves) this.letGo();
+    if (!this.#replica.serves) this.closeKeptSnapshot();
     this.#pins.clear();
     this.#backOff.clear();
   }
@@ -117,7 +117,7 @@ export class SnapshotTransfers {
 
   #hold({ snapshot }: SnapshotSender): void {
     if (snapshot === undefined) return;
-    this.letGo();
+    this.closeKeptSnapshot();
     this.#held = snapshot;
     this.#node.transferLocks.holdsSnapshot(this);
   }
@@ -188,7 +188,7 @@ export class SnapshotTransfers {
   tick(): void {
     this.#sender?.tick();
     this.#endSendingMaybe();
-    if (this.#held !== undefined && this.#node.env.monotonicMs() >= this.#held.untilMs) this.letGo();
+    if (this.#held !== undefined && this.#node.env.monotonicMs() >= this.#held.untilMs) this.closeKeptSnapshot();
     this.#pins.tick();
     this.#backOff.tick();
     if (this.#receiver !== undefined && !this.#receiver.tick()) this.stopReceiving();

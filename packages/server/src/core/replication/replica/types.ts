@@ -51,7 +51,7 @@ export interface Request {
    * Returns a forwarded request to the node that sent it, which then looks for the leader again. The request must have
    * had no effect here. Only forwarded requests implement this, and they are never rerouted locally.
    */
-  giveBack?(): void;
+  returnToSender?(): void;
 }
 
 /** A request that has certainly had no effect yet. */
@@ -72,11 +72,14 @@ export interface NodeServices {
   readonly admission: AdmissionControl;
   /** Expired keys are deleted in the background, even if no command accesses them. */
   readonly activeExpiry: boolean;
-  /** Returns a number that is unique for the life of the node, as a ticket of a proposal or the context of a ReadIndex round. */
+  /**
+   * Returns a number that is unique for the life of the node, as a ticket of a proposal or the context of a ReadIndex
+   * round.
+   */
   nextNumber(): number;
   /** Routes requests again that had no effect here. They keep their order and go before any later request. */
   reroute(group: GroupId, items: readonly Rerouted[]): void;
-  createStateMachine(space: Keyspace): StateMachine;
+  createStateMachine(keyspace: Keyspace): StateMachine;
   nodeOf(group: GroupId, replica: ReplicaId): NodeId | undefined;
   /** Sends one message of a snapshot transfer to another replica of the group. */
   sendTransfer(group: GroupId, to: ReplicaId, bytes: Uint8Array): void;
@@ -87,7 +90,9 @@ export interface NodeServices {
      */
     claim(direction: "send" | "receive", holder: TransferHolder): boolean;
     release(direction: "send" | "receive", holder: TransferHolder): void;
-    /** The holder keeps the snapshot of an interrupted transfer open. The node keeps only one, so it closes any other. */
+    /**
+     * The holder keeps the snapshot of an interrupted transfer open. The node keeps only one, so it closes any other.
+     */
     holdsSnapshot(holder: TransferHolder): void;
   };
 }
@@ -95,7 +100,7 @@ export interface NodeServices {
 /** The snapshot transfers of one replica. */
 export interface TransferHolder {
   /** Closes the snapshot that is kept open for another attempt. */
-  letGo(): void;
+  closeKeptSnapshot(): void;
 }
 
 /** The view of a replica that its components have. */
@@ -105,8 +110,8 @@ export interface ReplicaView {
   readonly leads: boolean;
   readonly serves: boolean;
   readonly stopped: SherdError | undefined;
-  readonly space: Keyspace;
-  readonly machine: StateMachine;
+  readonly keyspace: Keyspace;
+  readonly stateMachine: StateMachine;
   readonly durable: Index;
   /** Schedules the replica for the next event-loop iteration, because it has something to propose, read or apply. */
   wake(): void;

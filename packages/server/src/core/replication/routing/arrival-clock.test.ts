@@ -8,8 +8,8 @@ test("what comes before a pass has one moment, what comes later another; only wh
     return looks * 10;
   });
   expect([clock.nowMs(), clock.nowMs()]).toEqual([10, 10]);
-  clock.moveOn();
-  clock.moveOn();
+  clock.invalidate();
+  clock.invalidate();
   expect(looks).toBe(1);
   expect([clock.nowMs(), clock.nowMs()]).toEqual([20, 20]);
 });

@@ -18,7 +18,7 @@ export class ArrivalClock {
   }
 
   /** The node calls this at the start and at the end of each iteration, so that later requests get a new time. */
-  moveOn(): void {
+  invalidate(): void {
     this.#nowMs = undefined;
   }
 }

@@ -17,7 +17,9 @@ export interface RoutingDependencies {
   readonly upgrade: {
     /** Why the level will not come into force without the operator. Returns undefined if it will. */
     obstacleTo(level: Level): string | undefined;
-    /** A level that the node is known to understand. Returns undefined until the node has said which version it runs. */
+    /**
+     * A level that the node is known to understand. Returns undefined until the node has said which version it runs.
+     */
     levelOf(node: NodeId): Level | undefined;
   };
   /** Request ids. None is given out twice. */

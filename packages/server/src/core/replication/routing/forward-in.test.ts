@@ -21,7 +21,7 @@ import {
   SHARD_KEYS,
 } from "../../execution/state-machine/index.ts";
 import type { Forward, ForwardReply } from "../messages/index.ts";
-import { admitForward, ForwardedRequest } from "./forward-in.ts";
+import { ForwardedRequest, validateForward } from "./forward-in.ts";
 
 const SET = commandByName(utf8Bytes("set")) as CommandSpec;
 const SENDER = nodeId("a".repeat(40));
@@ -41,8 +41,8 @@ const ADDRESSES = { host: "h", peerPort: 1, respPort: 2, clusterPort: 3, grpcPor
 const announcement = (given: object): Uint8Array =>
   utf8Bytes(JSON.stringify({ id: SENDER, name: "n", bootCounter: 1, addresses: ADDRESSES, ...given }));
 
-const admitted = (given: Partial<Forward>): ReturnType<typeof admitForward> =>
-  admitForward(forward(given), commandByOpcode, () => SHARD);
+const admitted = (given: Partial<Forward>): ReturnType<typeof validateForward> =>
+  validateForward(forward(given), commandByOpcode, () => SHARD);
 
 const SHARD = groupId(1);
 const PAGE = encodeKeyPageRequest({ place: 0, toSlot: slot(9), keysMax: 10, pattern: utf8Bytes("*") });
@@ -99,14 +99,14 @@ test("a refused request can neither run as what it was nor bring a session to th
   const answers: [unknown, ForwardReply][] = [];
   const given = forward({ group: META_GROUP, origin: { session: 1, sequence: 1, ackedBelow: 1 } });
   const request = new ForwardedRequest(
-    admitForward(given, commandByOpcode, () => SHARD),
+    validateForward(given, commandByOpcode, () => SHARD),
     given,
     SENDER,
     (to, answer) => answers.push([to, answer]),
   );
   expect(request.spec).toBe(REFUSE);
   expect(request.origin).toBeUndefined();
-  request.giveBack();
+  request.returnToSender();
   request.retried();
   request.complete({ type: "nil" });
   expect(answers).toEqual([

@@ -47,7 +47,7 @@ const NO_NODE: ErrorReply = err("the announcement names no node; the nodes' vers
  * Validates a forwarded command and returns its specification, or the error. The sender has validated it too, but an
  * entry that cannot be applied would stop every replica of the shard.
  */
-export function admitForward(
+export function validateForward(
   forward: Forward,
   commandOf: (opcode: number) => CommandSpec | undefined,
   shardOf: ShardOf,
@@ -87,14 +87,14 @@ export function admitForward(
  * any slots of the shard, only the shards must be equal: an EXEC with watched keys may name another slot than that of
  * its first key.
  */
-const covers = (said: Slot, found: Slot, shardOf: ShardOf): boolean =>
-  isInAnySlots(said) ? shardOf(hashSlotOf(said)) === shardOf(hashSlotOf(found)) : hashSlotOf(said) === found;
+const covers = (named: Slot, found: Slot, shardOf: ShardOf): boolean =>
+  isInAnySlots(named) ? shardOf(hashSlotOf(named)) === shardOf(hashSlotOf(found)) : hashSlotOf(named) === found;
 
 const unknown = (opcode: number): ErrorReply =>
   err(`the shard's leader does not know command ${opcode}: it runs another version of sherd than this node`);
 
 /** For `repeatable`, see `ReplyFlowControl.send`. */
-export type ReplyTarget = (to: NodeId, answer: ForwardReply, repeatable: boolean) => void;
+export type ReplyTarget = (to: NodeId, response: ForwardReply, repeatable: boolean) => void;
 
 /**
  * A command that another node has forwarded. Its reply goes back to that node, and so does the command if this node
@@ -116,14 +116,14 @@ export class ForwardedRequest implements Request {
   /** The sender's number for the client. */
   readonly #client: number | undefined;
   readonly #from: NodeId;
-  readonly #answer: ReplyTarget;
+  readonly #respond: ReplyTarget;
   readonly #traced: boolean;
   #late = false;
 
-  constructor(admitted: CommandSpec | ErrorReply, forward: Forward, from: NodeId, answer: ReplyTarget) {
-    const refused = "kind" in admitted;
-    this.spec = refused ? REFUSE : admitted;
-    this.refusal = refused ? admitted : undefined;
+  constructor(validated: CommandSpec | ErrorReply, forward: Forward, from: NodeId, respond: ReplyTarget) {
+    const refused = "kind" in validated;
+    this.spec = refused ? REFUSE : validated;
+    this.refusal = refused ? validated : undefined;
     this.args = forward.args;
     this.slot = forward.slot;
     // The meta group has no sessions.
@@ -133,17 +133,17 @@ export class ForwardedRequest implements Request {
     this.#client = forward.client;
     this.#from = from;
     this.#traced = forward.traced === true;
-    this.#answer = answer;
+    this.#respond = respond;
   }
 
   complete(reply: Reply): void {
-    const answer = { id: this.#id, reply, late: this.#late };
+    const response = { id: this.#id, reply, late: this.#late };
     const scriptCalls = this.#traced ? scriptCallsOf(reply) : undefined;
     // Only a command without a session is repeatable. Flow control may replace a repeatable reply by a request to
     // retry, and the sender of a session's command would take that as proof that the command has not run.
-    this.#answer(
+    this.#respond(
       this.#from,
-      scriptCalls === undefined ? answer : { ...answer, scriptCalls },
+      scriptCalls === undefined ? response : { ...response, scriptCalls },
       this.origin === undefined,
     );
   }
@@ -153,15 +153,15 @@ export class ForwardedRequest implements Request {
   }
 
   postpone(bytes: number): void {
-    this.#answer(this.#from, { id: this.#id, reply: undefined, tooLargeBytes: bytes }, false);
+    this.#respond(this.#from, { id: this.#id, reply: undefined, tooLargeBytes: bytes }, false);
   }
 
   retried(): void {
     this.#late = true;
   }
 
-  giveBack(): void {
-    this.#answer(this.#from, { id: this.#id, reply: undefined }, false);
+  returnToSender(): void {
+    this.#respond(this.#from, { id: this.#id, reply: undefined }, false);
   }
 }
 
@@ -191,8 +191,8 @@ export class Refusal implements Request {
     this.#request.complete(reply);
   }
 
-  giveBack(): void {
-    this.#request.giveBack?.();
+  returnToSender(): void {
+    this.#request.returnToSender?.();
   }
 }
 
@@ -200,31 +200,31 @@ export class Refusal implements Request {
 export class ForwardIn {
   readonly #clock: Pick<Env, "monotonicMs">;
   readonly #commandOf: (opcode: number) => CommandSpec | undefined;
-  readonly #complaints: Pick<RateLimitedLog, "log">;
-  readonly #answer: ReplyTarget;
+  readonly #warnings: Pick<RateLimitedLog, "log">;
+  readonly #respond: ReplyTarget;
   readonly #shardOf: ShardOf;
 
   constructor(
     { env, map }: { readonly env: Pick<Env, "monotonicMs">; readonly map: { readonly shardOf: ShardOf } },
     commandOf: (opcode: number) => CommandSpec | undefined,
-    complaints: Pick<RateLimitedLog, "log">,
-    answer: ReplyTarget,
+    warnings: Pick<RateLimitedLog, "log">,
+    respond: ReplyTarget,
   ) {
     this.#clock = env;
     this.#commandOf = commandOf;
-    this.#complaints = complaints;
-    this.#answer = answer;
+    this.#warnings = warnings;
+    this.#respond = respond;
     this.#shardOf = (slot) => map.shardOf(slot);
   }
 
   /** Turns the command into a request whose reply goes to the sender. */
   receive(from: NodeId, forward: Forward): ForwardedRequest {
-    const admitted = admitForward(forward, this.#commandOf, this.#shardOf);
-    const request = new ForwardedRequest(admitted, forward, from, this.#answer);
+    const validated = validateForward(forward, this.#commandOf, this.#shardOf);
+    const request = new ForwardedRequest(validated, forward, from, this.#respond);
     if (request.refusal !== undefined) {
       const fields = { from, opcode: forward.opcode, error: request.refusal.text };
       const message = "a node forwarded a command that this one cannot run";
-      this.#complaints.log(this.#clock.monotonicMs(), "warn", `forward ${from}`, message, fields);
+      this.#warnings.log(this.#clock.monotonicMs(), "warn", `forward ${from}`, message, fields);
     }
     return request;
   }

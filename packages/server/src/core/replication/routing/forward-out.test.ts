@@ -94,7 +94,7 @@ function write(name: string): void {
 
 /** The leader takes what was sent to it and answers. */
 function serve(count = sent.length): void {
-  for (const { forward } of sent.splice(0, count)) out.onAnswer({ id: forward.id, reply: shard.apply(forward) });
+  for (const { forward } of sent.splice(0, count)) out.onReply({ id: forward.id, reply: shard.apply(forward) });
 }
 
 /** It takes effect, but the answer never arrives. */
@@ -151,7 +151,7 @@ test("given back by a node that no longer leads, writes wait for the next leader
   write("w1");
   serve();
   leader = undefined;
-  for (const { forward } of sent.splice(0)) out.onAnswer({ id: forward.id, reply: undefined });
+  for (const { forward } of sent.splice(0)) out.onReply({ id: forward.id, reply: undefined });
   out.tick();
   expect(sent).toEqual([]);
   leader = B;
@@ -167,7 +167,7 @@ test("a late answer to an earlier attempt does not answer twice", () => {
   out.onLinkDown(A);
   out.retarget(GROUP);
   serve();
-  out.onAnswer({ id: first.id, reply: shard.apply(first) });
+  out.onReply({ id: first.id, reply: shard.apply(first) });
   expect(shard.applied).toEqual(["w1"]);
   expect(replies.size).toBe(1);
 });
@@ -248,7 +248,7 @@ test("writes that leave together in a session that was dropped for being idle al
   serve();
   expect(shard.applied).toEqual(["w2", "w3", "w4", "w5"]);
   expect(kinds()).toEqual(["integer", "integer", "integer", "integer", "integer"]);
-  out.onAnswer({ id: late.id, reply: shard.apply(late) });
+  out.onReply({ id: late.id, reply: shard.apply(late) });
   write("w6");
   serve();
   expect(replies.get("w6")).toEqual({ type: "integer", value: 5 });
@@ -268,7 +268,7 @@ test("reads whose leader is lost find another way, in their order", () => {
   read("r1");
   read("r2");
   read("r3");
-  out.onAnswer({ id: sent[1]!.forward.id, reply: { type: "nil" } });
+  out.onReply({ id: sent[1]!.forward.id, reply: { type: "nil" } });
   out.onLinkDown(B);
   expect(requeued).toEqual([]);
   out.onLinkDown(A);
@@ -303,7 +303,7 @@ test("a read that is lost on a link is sent again soon, but not for ever", () =>
   out.tick();
   expect(requeued).toEqual([]);
   expect(replies.get("r1")).toMatchObject({ kind: "CLUSTERDOWN" });
-  expect(out.open).toBe(0);
+  expect(out.inFlight).toBe(0);
 });
 
 test("a leader that is slow to answer reads has its first answer taken, and later ones ignored", () => {
@@ -314,15 +314,15 @@ test("a leader that is slow to answer reads has its first answer taken, and late
   for (now = 0; now < 3 * FORWARD_RETRY_MS; now += FORWARD_RETRY_MS) out.tick();
   expect(sentNames()).toEqual(["r1", "r2", "r1", "r2", "r1", "r2"]);
   const ids = sent.map(({ forward }) => forward.id);
-  out.onAnswer({ id: ids[0]!, reply: { type: "nil" } });
+  out.onReply({ id: ids[0]!, reply: { type: "nil" } });
   expect([...replies.keys()]).toEqual(["r1"]);
   expect(told).toEqual([]);
   // The first attempt at this one was lost: what its client sent since may have overtaken it.
-  out.onAnswer({ id: ids[3]!, reply: { type: "nil" } });
+  out.onReply({ id: ids[3]!, reply: { type: "nil" } });
   expect([...replies.keys()]).toEqual(["r1", "r2"]);
   expect(told).toEqual(["retried"]);
   replies.clear();
-  for (const id of ids) out.onAnswer({ id, reply: { type: "nil" } });
+  for (const id of ids) out.onReply({ id, reply: { type: "nil" } });
   expect(replies.size).toBe(0);
 });
 
@@ -331,14 +331,14 @@ test("reads that wait for their turn are not sent again; one that younger ones h
   // A leader that answers one read in almost the time after which silence counts as loss; the answer to r1 gets lost.
   for (const answered of [0, 2]) {
     now += FORWARD_RETRY_MS - 1;
-    out.onAnswer({ id: sent[answered]!.forward.id, reply: { type: "nil" } });
+    out.onReply({ id: sent[answered]!.forward.id, reply: { type: "nil" } });
     out.tick();
   }
   for (const [n, name] of ["young", "younger"].entries()) {
     expect(sent).toHaveLength(4 + n);
     read(name);
     now += FORWARD_RETRY_MS - 1;
-    out.onAnswer({ id: sent[4 + n]!.forward.id, reply: { type: "nil" } });
+    out.onReply({ id: sent[4 + n]!.forward.id, reply: { type: "nil" } });
     out.tick();
   }
   expect(sentNames().slice(6)).toEqual(["r1", "r3"]);
@@ -351,21 +351,21 @@ test("a read whose reply nobody has room for goes back to its client; one of ano
   const common = { spec: SPEC, args, slot: slot(1), redirect: false, stale: false, complete: () => {} };
   out.read(GROUP, A, { ...common, postpone: (bytes) => postponed.push(bytes) }, args, now);
   out.read(GROUP, A, common, args, now);
-  for (const { forward } of sent) out.onAnswer({ id: forward.id, reply: undefined, tooLargeBytes: 5_000_000 });
+  for (const { forward } of sent) out.onReply({ id: forward.id, reply: undefined, tooLargeBytes: 5_000_000 });
   expect(postponed).toEqual([5_000_000]);
   expect(requeued).toEqual([]);
-  out.returnGivenBack();
+  out.rerouteReturned();
   expect(requeued.map(({ request }) => request)).toEqual([common]);
-  expect(out.open).toBe(0);
+  expect(out.inFlight).toBe(0);
 });
 
 test("reads that are given back go to the router together, once a pass, in the order in which they came back", () => {
   for (let n = 0; n < 3; n += 1) read(`r${n}`);
-  for (const { forward } of sent) out.onAnswer({ id: forward.id, reply: undefined });
+  for (const { forward } of sent) out.onReply({ id: forward.id, reply: undefined });
   expect(requeued).toEqual([]);
-  out.returnGivenBack();
+  out.rerouteReturned();
   expect(namesOf(requeued)).toEqual(["r0", "r1", "r2"]);
-  out.returnGivenBack();
+  out.rerouteReturned();
   expect(requeued).toHaveLength(3);
 });
 
@@ -391,7 +391,7 @@ test("a read that the leader had to try again says so before its reply", () => {
     complete: () => void told.push("complete"),
   };
   out.read(GROUP, A, request, args, now);
-  out.onAnswer({ id: sent[0]!.forward.id, reply: { type: "nil" }, late: true });
+  out.onReply({ id: sent[0]!.forward.id, reply: { type: "nil" }, late: true });
   expect(told).toEqual(["retried", "complete"]);
 });
 
@@ -420,13 +420,13 @@ test("a leader that takes longer than the time of a retry: the answer to the fir
   write("w1");
   const opening = sent[0]!.forward;
   for (now = 0; now <= FORWARD_RETRY_MS; now += FORWARD_RETRY_MS) out.tick();
-  out.onAnswer({ id: opening.id, reply: shard.apply(opening) });
+  out.onReply({ id: opening.id, reply: shard.apply(opening) });
   sent.splice(0, 2);
   const first = sent[0]!.forward;
   now += FORWARD_RETRY_MS;
   out.tick();
   expect(sentNames()).toEqual(["w1", "w1"]);
-  out.onAnswer({ id: first.id, reply: shard.apply(first) });
+  out.onReply({ id: first.id, reply: shard.apply(first) });
   expect(replies.get("w1")).toEqual({ type: "integer", value: 1 });
   serve();
   expect(shard.applied).toEqual(["w1"]);
@@ -438,7 +438,7 @@ test("a write that every leader gave back had no effect, however often it was se
   now = FORWARD_RETRY_MS;
   out.tick();
   expect(sentNames()).toEqual(["w1", "w1"]);
-  for (const { forward } of sent) out.onAnswer({ id: forward.id, reply: undefined });
+  for (const { forward } of sent) out.onReply({ id: forward.id, reply: undefined });
   leader = undefined;
   now = LEADERLESS_HOLD_MS;
   out.tick();
@@ -466,7 +466,7 @@ test("a leader that does not know the outcome is asked again; those behind it do
   serve();
   write("w2");
   for (const { forward } of sent.splice(0)) {
-    out.onAnswer({ id: forward.id, reply: { type: "error", kind: "INDETERMINATE", text: "" } });
+    out.onReply({ id: forward.id, reply: { type: "error", kind: "INDETERMINATE", text: "" } });
   }
   out.tick();
   serve();

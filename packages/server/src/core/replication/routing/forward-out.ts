@@ -43,7 +43,7 @@ interface Write extends Rerouted {
   uncertain: boolean;
   /** When the write was last sent. */
   sentMs: number;
-  answered: boolean;
+  completed: boolean;
 }
 
 const mayTakeEffect = (write: Write): boolean => write.uncertain || write.attempts.length > 0;
@@ -64,7 +64,7 @@ interface Stream {
   /** When a message was last sent or a reply received. */
   activeMs: number;
   /** The latest `sentMs` among the writes that have their reply. */
-  answeredSentMs: number;
+  completedSentMs: number;
 }
 
 type Waiting =
@@ -75,7 +75,7 @@ type Waiting =
  * The limit for the arguments of all commands in flight. A link drops messages when its queue is full, so half of the
  * queue is left for message headers.
  */
-const HELD_BYTES_MAX: number = PEER_QUEUE_BYTES_MAX / 2;
+const IN_FLIGHT_BYTES_MAX: number = PEER_QUEUE_BYTES_MAX / 2;
 const NO_SLOT = 0 as Slot;
 
 /**
@@ -93,26 +93,26 @@ export class ForwardOut {
   readonly #streams: Map<GroupId, Stream> = new Map();
   #waiting: Map<number, Waiting> = new Map();
   readonly #reads: ForwardReads;
-  #held = 0;
-  #heldBytes = 0;
+  #inFlight = 0;
+  #inFlightBytes = 0;
   /** The number of requests that have been forwarded since the start of the process. */
-  taken = 0;
+  forwardedTotal = 0;
 
   /** `requeue` receives the reads that have to be routed again, in their order. */
   constructor(dependencies: ForwardDependencies, deliver: Deliver, requeue: Requeue) {
     this.#dependencies = dependencies;
     this.#deliver = deliver;
-    this.#reads = new ForwardReads(dependencies, deliver, requeue, (item, sign) => this.#hold(item, sign));
+    this.#reads = new ForwardReads(dependencies, deliver, requeue, (item, sign) => this.#countInFlight(item, sign));
   }
 
   /** The caller must forward nothing more until a reply has arrived. */
   get full(): boolean {
-    return this.#held >= FORWARDS_INFLIGHT_MAX || this.#heldBytes >= HELD_BYTES_MAX;
+    return this.#inFlight >= FORWARDS_INFLIGHT_MAX || this.#inFlightBytes >= IN_FLIGHT_BYTES_MAX;
   }
 
   /** The number of requests that have no reply yet. */
-  get open(): number {
-    return this.#held;
+  get inFlight(): number {
+    return this.#inFlight;
   }
 
   /**
@@ -123,7 +123,7 @@ export class ForwardOut {
   }
 
   write(group: GroupId, request: Request, args: readonly Uint8Array[], arrivedMs: number): void {
-    this.taken += 1;
+    this.forwardedTotal += 1;
     const stream = this.#stream(group);
     const write: Write = {
       request,
@@ -133,30 +133,30 @@ export class ForwardOut {
       attempts: [],
       uncertain: false,
       sentMs: 0,
-      answered: false,
+      completed: false,
     };
-    this.#hold(write, 1);
+    this.#countInFlight(write, 1);
     stream.writes.push(write);
     this.#pump(stream);
   }
 
   read(group: GroupId, target: NodeId, request: Request, args: readonly Uint8Array[], arrivedMs: number): void {
-    this.taken += 1;
+    this.forwardedTotal += 1;
     this.#reads.send(group, target, request, args, arrivedMs);
   }
 
-  onAnswer(answer: ForwardReply): void {
-    if (this.#reads.onAnswer(answer)) return;
-    const waiting = this.#waiting.get(answer.id);
-    if (waiting?.kind === "open") return this.#onOpened(waiting.stream, answer);
+  onReply(response: ForwardReply): void {
+    if (this.#reads.onReply(response)) return;
+    const waiting = this.#waiting.get(response.id);
+    if (waiting?.kind === "open") return this.#onOpened(waiting.stream, response);
     if (waiting === undefined) return;
-    this.#waiting.delete(answer.id);
-    this.#onWritten(waiting.stream, waiting.write, answer);
+    this.#waiting.delete(response.id);
+    this.#onWritten(waiting.stream, waiting.write, response);
   }
 
   /** Routes the reads again that other nodes have returned. The node calls this once per event-loop iteration. */
-  returnGivenBack(): void {
-    this.#reads.returnGivenBack();
+  rerouteReturned(): void {
+    this.#reads.rerouteReturned();
   }
 
   /** The group's leader has changed, or a link has gone up or down. */
@@ -183,14 +183,13 @@ export class ForwardOut {
       this.retarget(stream.group);
     }
     this.#reads.tick();
-    // Copy the Map. V8 lets a long-lived Map with constant insertions and deletions slow down garbage collection
-    // (docs/inside/speed.md).
+    // Recreate the Map, because V8 would otherwise keep its abandoned hash tables alive (docs/inside/speed.md).
     this.#waiting = new Map(this.#waiting);
   }
 
-  #hold(item: Rerouted, sign: 1 | -1): void {
-    this.#held += sign;
-    for (const arg of item.args) this.#heldBytes += sign * arg.length;
+  #countInFlight(item: Rerouted, sign: 1 | -1): void {
+    this.#inFlight += sign;
+    for (const arg of item.args) this.#inFlightBytes += sign * arg.length;
   }
 
   // --- Streams of writes
@@ -208,7 +207,7 @@ export class ForwardOut {
         sent: 0,
         target: undefined,
         activeMs: 0,
-        answeredSentMs: 0,
+        completedSentMs: 0,
       };
       this.#streams.set(group, stream);
     }
@@ -227,7 +226,7 @@ export class ForwardOut {
     while (stream.sent < window) {
       const write = stream.writes[stream.sent] as Write;
       stream.sent += 1;
-      if (!write.answered) this.#send(stream, write, target, ackedBelow);
+      if (!write.completed) this.#send(stream, write, target, ackedBelow);
     }
   }
 
@@ -248,7 +247,7 @@ export class ForwardOut {
   }
 
   #ackedBelow(stream: Stream): number {
-    const first = stream.writes.find((write) => !write.answered && write.sequence !== 0);
+    const first = stream.writes.find((write) => !write.completed && write.sequence !== 0);
     return first === undefined ? stream.nextSequence : first.sequence;
   }
 
@@ -262,12 +261,12 @@ export class ForwardOut {
     this.#deliver(target, { id, group: stream.group, opcode, slot: NO_SLOT, origin: undefined, args: [] });
   }
 
-  #onOpened(stream: Stream, answer: ForwardReply): void {
+  #onOpened(stream: Stream, response: ForwardReply): void {
     stream.opening = false;
-    if (answer.reply?.type === "integer") {
-      this.#waiting.delete(answer.id);
+    if (response.reply?.type === "integer") {
+      this.#waiting.delete(response.id);
       stream.openingId = 0;
-      stream.session = Number(answer.reply.value);
+      stream.session = Number(response.reply.value);
       stream.nextSequence = 1;
       this.#pump(stream);
     } else {
@@ -277,33 +276,33 @@ export class ForwardOut {
     }
   }
 
-  #onWritten(stream: Stream, write: Write, answer: ForwardReply): void {
+  #onWritten(stream: Stream, write: Write, response: ForwardReply): void {
     stream.activeMs = this.#dependencies.env.monotonicMs();
-    const { reply } = answer;
+    const { reply } = response;
     const error = reply?.type === "error" ? reply.kind : undefined;
     if (reply !== undefined && !UNDECIDED.has(error)) {
-      stream.answeredSentMs = Math.max(stream.answeredSentMs, write.sentMs);
-      this.#answer(stream, write, error === SESSION_ERROR.acknowledged ? INDETERMINATE : reply);
+      stream.completedSentMs = Math.max(stream.completedSentMs, write.sentMs);
+      this.#complete(stream, write, error === SESSION_ERROR.acknowledged ? INDETERMINATE : reply);
       return this.#pump(stream);
     }
-    const youngest = write.attempts.at(-1) === answer.id;
-    write.attempts = write.attempts.filter((id) => id !== answer.id);
+    const isLatestAttempt = write.attempts.at(-1) === response.id;
+    write.attempts = write.attempts.filter((id) => id !== response.id);
     if (error === INDETERMINATE.kind) {
       mark("forward: outcome asked for again");
       write.uncertain = true;
     }
     // The failure of an earlier attempt decides nothing while a later one is in flight.
-    if (!youngest) return;
+    if (!isLatestAttempt) return;
     if (error !== SESSION_ERROR.unknown) return this.#rewind(stream);
-    if (!mayTakeEffect(write)) this.#forgetFrom(stream, write);
+    if (!mayTakeEffect(write)) this.#markNotRunFrom(stream, write);
     this.#abandon(stream);
   }
 
-  #answer(stream: Stream, write: Write, reply: Reply): void {
-    write.answered = true;
-    this.#hold(write, -1);
+  #complete(stream: Stream, write: Write, reply: Reply): void {
+    write.completed = true;
+    this.#countInFlight(write, -1);
     for (const id of write.attempts) this.#waiting.delete(id);
-    while (stream.writes[0]?.answered === true) {
+    while (stream.writes[0]?.completed === true) {
       stream.writes.shift();
       if (stream.sent > 0) stream.sent -= 1;
     }
@@ -322,7 +321,7 @@ export class ForwardOut {
    * The session has ended without running `first`. A session runs writes in order, so the later ones have not run
    * either. Marks them all as having had no effect.
    */
-  #forgetFrom(stream: Stream, first: Write): void {
+  #markNotRunFrom(stream: Stream, first: Write): void {
     for (const write of stream.writes.slice(stream.writes.indexOf(first))) {
       for (const id of write.attempts) this.#waiting.delete(id);
       write.attempts = [];
@@ -336,12 +335,12 @@ export class ForwardOut {
    */
   #abandon(stream: Stream): void {
     mark("forward: session abandoned");
-    const uncertain = stream.writes.filter((write) => !write.answered && mayTakeEffect(write));
-    stream.writes = stream.writes.filter((write) => !write.answered && !mayTakeEffect(write));
+    const uncertain = stream.writes.filter((write) => !write.completed && mayTakeEffect(write));
+    stream.writes = stream.writes.filter((write) => !write.completed && !mayTakeEffect(write));
     for (const write of stream.writes) write.sequence = 0;
     stream.session = 0;
     this.#rewind(stream);
-    for (const write of uncertain) this.#answer(stream, write, INDETERMINATE);
+    for (const write of uncertain) this.#complete(stream, write, INDETERMINATE);
     this.#pump(stream);
   }
 
@@ -349,22 +348,22 @@ export class ForwardOut {
    * Fails writes that have waited too long. The oldest write decides, because later ones cannot be answered before it.
    */
   #expire(stream: Stream, now: number): void {
-    const first = stream.writes.find((write) => !write.answered);
+    const first = stream.writes.find((write) => !write.completed);
     if (first === undefined) return;
     if (mayTakeEffect(first)) {
       if (now - first.arrivedMs >= REQUEST_MS_MAX) this.#abandon(stream);
       return;
     }
     const leaderless = this.#dependencies.hints.reachableLeader(stream.group) === undefined;
-    const bornBefore = now - (leaderless ? LEADERLESS_HOLD_MS : REQUEST_MS_MAX);
-    if (first.arrivedMs > bornBefore) return;
+    const deadlineMs = now - (leaderless ? LEADERLESS_HOLD_MS : REQUEST_MS_MAX);
+    if (first.arrivedMs > deadlineMs) return;
     mark("forward: write expired unsent");
     const expired = stream.writes.filter(
-      (write) => !write.answered && !mayTakeEffect(write) && write.arrivedMs <= bornBefore,
+      (write) => !write.completed && !mayTakeEffect(write) && write.arrivedMs <= deadlineMs,
     );
     for (const write of expired) {
-      write.answered = true;
-      this.#hold(write, -1);
+      write.completed = true;
+      this.#countInFlight(write, -1);
     }
     // The failed writes leave gaps in the sequence numbers, so the session cannot continue.
     this.#abandon(stream);
@@ -373,9 +372,9 @@ export class ForwardOut {
 }
 
 /** Whether a message seems lost: no reply has come at all, or writes that were sent much later have been answered. */
-function isLost({ sent, opening, writes, activeMs, answeredSentMs }: Stream, nowMs: number): boolean {
+function isLost({ sent, opening, writes, activeMs, completedSentMs }: Stream, nowMs: number): boolean {
   const oldest = sent > 0 ? writes[0] : undefined;
   if (oldest === undefined && !opening) return false;
   if (nowMs - activeMs >= FORWARD_RETRY_MS) return true;
-  return oldest !== undefined && answeredSentMs - oldest.sentMs >= FORWARD_OVERTAKEN_MS;
+  return oldest !== undefined && completedSentMs - oldest.sentMs >= FORWARD_OVERTAKEN_MS;
 }

@@ -30,7 +30,7 @@ interface GroupReads {
   /** When the last reply arrived. */
   heardMs: number;
   /** When the latest read that has been answered was sent. */
-  answeredSentMs: number;
+  completedSentMs: number;
 }
 
 /**
@@ -70,7 +70,7 @@ export class ForwardReads {
     this.#hold(read, 1);
     let reads = this.#groups.get(group);
     if (reads === undefined) {
-      reads = { open: new Set(), heardMs: Number.NEGATIVE_INFINITY, answeredSentMs: Number.NEGATIVE_INFINITY };
+      reads = { open: new Set(), heardMs: Number.NEGATIVE_INFINITY, completedSentMs: Number.NEGATIVE_INFINITY };
       this.#groups.set(group, reads);
     }
     reads.open.add(read);
@@ -91,14 +91,14 @@ export class ForwardReads {
   }
 
   /** Returns false if the reply is not for a read in flight. */
-  onAnswer(answer: ForwardReply): boolean {
+  onReply(answer: ForwardReply): boolean {
     const read = this.#byId.get(answer.id);
     if (read === undefined) return false;
     this.#take(read);
     const reads = this.#groups.get(read.group);
     if (reads !== undefined) {
       reads.heardMs = this.#dependencies.env.monotonicMs();
-      reads.answeredSentMs = Math.max(reads.answeredSentMs, read.sentMs);
+      reads.completedSentMs = Math.max(reads.completedSentMs, read.sentMs);
     }
     const { request } = read;
     if (answer.reply !== undefined) {
@@ -108,7 +108,7 @@ export class ForwardReads {
     } else if (answer.tooLargeBytes !== undefined && request.postpone !== undefined) {
       request.postpone(answer.tooLargeBytes);
     } else {
-      this.#giveBack(read);
+      this.#markReturned(read);
     }
     return true;
   }
@@ -117,14 +117,14 @@ export class ForwardReads {
    * Hands the returned reads to the router once per iteration. Doing it for each would be slow, because the router may
    * hold thousands.
    */
-  returnGivenBack(): void {
+  rerouteReturned(): void {
     if (this.#givenBack.size === 0) return;
     const givenBack = this.#givenBack;
     this.#givenBack = new Map();
     for (const [group, reads] of givenBack) this.#returned(group, reads);
   }
 
-  #giveBack(read: Read): void {
+  #markReturned(read: Read): void {
     // An earlier attempt of this write may have taken effect.
     if (read.request.origin !== undefined && read.attempts.length > 1) return read.request.complete(INDETERMINATE);
     const reads = this.#givenBack.get(read.group);
@@ -197,7 +197,7 @@ export class ForwardReads {
  * Whether the read's message seems lost: no reply has come at all, or reads that were sent much later have been
  * answered. The read may also just be waiting at the leader. Then the reply to the first attempt counts.
  */
-function isLost(read: Read, { heardMs, answeredSentMs }: GroupReads, nowMs: number): boolean {
+function isLost(read: Read, { heardMs, completedSentMs }: GroupReads, nowMs: number): boolean {
   const silentMs = nowMs - Math.max(read.sentMs, heardMs);
-  return silentMs >= FORWARD_RETRY_MS || answeredSentMs - read.sentMs >= FORWARD_OVERTAKEN_MS;
+  return silentMs >= FORWARD_RETRY_MS || completedSentMs - read.sentMs >= FORWARD_OVERTAKEN_MS;
 }

@@ -38,22 +38,22 @@ export class Requests {
   readonly #router: Router;
   readonly #out: ForwardOut;
   readonly #in: ForwardIn;
-  readonly #answers: ReplyFlowControl;
+  readonly #replyFlow: ReplyFlowControl;
   /**
    * This node's replies to itself. They are delivered in the next iteration, never inside the call that sent the
    * request.
    */
-  #selfAnswers: ForwardReply[] = [];
+  #selfReplies: ForwardReply[] = [];
   /** The time by which every traced request will have its reply. Undefined once that time has passed. */
   #tracingUntilMs: number | undefined;
 
   constructor(
     dependencies: RoutingDependencies,
     commandOf: (opcode: number) => CommandSpec | undefined,
-    complaints: Pick<RateLimitedLog, "log">,
+    warnings: Pick<RateLimitedLog, "log">,
   ) {
     this.#dependencies = dependencies;
-    this.#answers = new ReplyFlowControl(dependencies.links);
+    this.#replyFlow = new ReplyFlowControl(dependencies.links);
     this.#arrivals = new ArrivalClock(() => dependencies.env.monotonicMs());
     this.#out = new ForwardOut(
       dependencies,
@@ -61,8 +61,8 @@ export class Requests {
       (group, items) => this.#router.requeue(group, items),
     );
     this.#router = new Router(dependencies, this.#arrivals, this.#out);
-    this.#in = new ForwardIn(dependencies, commandOf, complaints, (to, answer, repeatable) =>
-      this.#answer(to, answer, repeatable),
+    this.#in = new ForwardIn(dependencies, commandOf, warnings, (to, reply, repeatable) =>
+      this.#sendReply(to, reply, repeatable),
     );
   }
 
@@ -73,17 +73,17 @@ export class Requests {
 
   /** The requests that have been forwarded and have no reply yet. */
   get forwarded(): number {
-    return this.#out.open;
+    return this.#out.inFlight;
   }
 
   get counts(): RequestCounts {
     return {
       waiting: this.waiting,
       forwardsInFlight: this.forwarded,
-      forwardsTotal: this.#out.taken,
-      repliesHeldBytes: this.#answers.heldBytes,
-      repliesPostponed: this.#answers.postponed,
-      repliesDropped: this.#answers.dropped,
+      forwardsTotal: this.#out.forwardedTotal,
+      repliesHeldBytes: this.#replyFlow.heldBytes,
+      repliesPostponed: this.#replyFlow.postponed,
+      repliesDropped: this.#replyFlow.dropped,
     };
   }
 
@@ -127,12 +127,12 @@ export class Requests {
     else this.#router.route(forward.group, request, forward.args);
   }
 
-  onAnswer(answer: ForwardReply): void {
-    this.#out.onAnswer(answer);
+  onReply(reply: ForwardReply): void {
+    this.#out.onReply(reply);
   }
 
   onLinkDown(node: NodeId): void {
-    this.#answers.onLinkDown(node);
+    this.#replyFlow.onLinkDown(node);
     this.#out.onLinkDown(node);
   }
 
@@ -140,18 +140,18 @@ export class Requests {
    * Handles the requests that other nodes have returned, and this node's replies to itself. The node calls it once per
    * iteration, before the replicas run.
    */
-  takeBack(): void {
-    this.#arrivals.moveOn();
-    const answers = this.#selfAnswers;
-    this.#selfAnswers = [];
-    for (const answer of answers) this.#out.onAnswer(answer);
-    this.#out.returnGivenBack();
+  beginIteration(): void {
+    this.#arrivals.invalidate();
+    const replies = this.#selfReplies;
+    this.#selfReplies = [];
+    for (const reply of replies) this.#out.onReply(reply);
+    this.#out.rerouteReturned();
   }
 
   /** The node calls this at the end of each iteration, after it has flushed the links. */
-  pumpReplies(): void {
-    this.#arrivals.moveOn();
-    this.#answers.pump();
+  endIteration(): void {
+    this.#arrivals.invalidate();
+    this.#replyFlow.pump();
   }
 
   tick(): void {
@@ -167,9 +167,9 @@ export class Requests {
     this.#dependencies.env.requestIteration();
   }
 
-  #answer(to: NodeId, answer: ForwardReply, repeatable: boolean): void {
-    if (to === this.#dependencies.self) this.#selfAnswers.push(answer);
-    else this.#answers.send(to, answer, repeatable);
+  #sendReply(to: NodeId, reply: ForwardReply, repeatable: boolean): void {
+    if (to === this.#dependencies.self) this.#selfReplies.push(reply);
+    else this.#replyFlow.send(to, reply, repeatable);
     this.#dependencies.env.requestIteration();
   }
 }

@@ -124,8 +124,8 @@ function replicaHere(): Replica | undefined {
     },
     readStale: (_request: Request, args: readonly Uint8Array[]) => void given.push(utf8(args[0]!)),
   };
-  const damage = new SherdError("SHERD_STORE_DAMAGED", "a block");
-  return { ...replica, group: GROUP, machine: { level }, damage, requests } as unknown as Replica;
+  const corruption = new SherdError("SHERD_STORE_DAMAGED", "a block");
+  return { ...replica, group: GROUP, stateMachine: { level }, corruption, requests } as unknown as Replica;
 }
 
 const shown = (reply: Reply): string => (reply.type === "error" ? reply.kind : reply.type);
@@ -139,8 +139,8 @@ function client(name: string, spec: CommandSpec = SET): Request {
 
 /** As this node forwards to itself. */
 function own(name: string, origin = { session: 1, sequence: 1, ackedBelow: 1 }): Request {
-  const giveBack = (): void => void done.push(`${name} given back`);
-  return { ...client(name), origin, giveBack };
+  const returnToSender = (): void => void done.push(`${name} given back`);
+  return { ...client(name), origin, returnToSender };
 }
 
 const route = (request: Request): void => router.route(GROUP, request, request.args);
@@ -180,7 +180,7 @@ test("a leader refuses a client's command at once, one of a session by a proposa
   expect(replica!.given).toEqual(["MISCONF"]);
   expect(proposed[0]).toMatchObject({ origin, spec: { opcode: Opcode.refuse }, slot: slot(1) });
   proposed[0]!.complete(REFUSAL);
-  proposed[0]!.giveBack!();
+  proposed[0]!.returnToSender!();
   expect(done.slice(1)).toEqual(["forwarded MISCONF", "forwarded given back"]);
 });
 

@@ -31,7 +31,7 @@ const NOT_YET = "the newest level is not in force yet";
  * - `unavailable`: the replica is stopped or corrupt, and the shard has no other.
  * - `absent`: this node has no replica of the shard, or none that serves requests.
  */
-type Standing = "leads" | "unsettled" | "follows" | "lost" | "absent";
+type ReplicaRole = "leader" | "inDoubt" | "follower" | "unavailable" | "absent";
 
 /**
  * The kinds of requests that are routed differently:
@@ -41,7 +41,7 @@ type Standing = "leads" | "unsettled" | "follows" | "lost" | "absent";
  * - `nextWrite`: such a write, while earlier ones are in flight in this node's session with the shard.
  * - `unordered`: a request whose order this node does not have to keep.
  */
-type Kind = "given" | "stale" | "write" | "behind" | "free";
+type Kind = "forwarded" | "staleRead" | "write" | "nextWrite" | "unordered";
 
 /**
  * Where a request goes:
@@ -53,16 +53,16 @@ type Kind = "given" | "stale" | "write" | "behind" | "free";
  * - `fail`: nowhere, with CLUSTERDOWN.
  * - `wait`: into the router's queue.
  */
-type Route = "here" | "stale" | "away" | "join" | "back" | "lost" | "wait";
+type Route = "local" | "localStale" | "remote" | "session" | "return" | "fail" | "wait";
 
-const ROUTES: Readonly<Record<Kind, Readonly<Record<Standing, Route>>>> = {
-  given: { leads: "here", unsettled: "back", follows: "back", lost: "back", absent: "back" },
-  stale: { leads: "here", unsettled: "stale", follows: "stale", lost: "lost", absent: "away" },
+const ROUTES: Readonly<Record<Kind, Readonly<Record<ReplicaRole, Route>>>> = {
+  forwarded: { leader: "local", inDoubt: "return", follower: "return", unavailable: "return", absent: "return" },
+  staleRead: { leader: "local", inDoubt: "localStale", follower: "localStale", unavailable: "fail", absent: "remote" },
   // Writes in doubt may have to be sent again, and a new write must not overtake them.
-  write: { leads: "here", unsettled: "wait", follows: "away", lost: "lost", absent: "away" },
+  write: { leader: "local", inDoubt: "wait", follower: "remote", unavailable: "fail", absent: "remote" },
   // The forwarded writes must have their replies before later writes go directly to the local leader.
-  behind: { leads: "wait", unsettled: "join", follows: "join", lost: "join", absent: "join" },
-  free: { leads: "here", unsettled: "away", follows: "away", lost: "lost", absent: "away" },
+  nextWrite: { leader: "wait", inDoubt: "session", follower: "session", unavailable: "session", absent: "session" },
+  unordered: { leader: "local", inDoubt: "remote", follower: "remote", unavailable: "fail", absent: "remote" },
 };
 
 /**
@@ -107,14 +107,14 @@ export class Router {
    * the queue, whose requests may be waiting for its reply. The session's sequence numbers keep it in order.
    */
   routeOwn(group: GroupId, request: Request, args: readonly Uint8Array[]): void {
-    if (!this.#dispatch(group, request, args, this.#arrivals.nowMs())) request.giveBack?.();
+    if (!this.#dispatch(group, request, args, this.#arrivals.nowMs())) request.returnToSender?.();
   }
 
   /** Queues requests that have had no effect ahead of all waiting ones. */
   requeue(group: GroupId, items: readonly Rerouted[]): void {
     const again: Rerouted[] = [];
     for (const item of items) {
-      if (item.request.giveBack !== undefined) item.request.giveBack();
+      if (item.request.returnToSender !== undefined) item.request.returnToSender();
       else {
         item.request.retried?.();
         again.push(item);
@@ -152,10 +152,10 @@ export class Router {
       if (kept.length === 0) this.#queues.delete(group);
       else this.#queues.set(group, kept);
       mark("router: no leader for too long");
-      const led = this.#dependencies.hints.reachableLeader(group) !== undefined;
+      const hasLeader = this.#dependencies.hints.reachableLeader(group) !== undefined;
       for (const item of expired) {
         this.#count(item, -1);
-        refuse(item.request, this.#isTooNew(group, item) ? tooNew(NOT_YET) : led ? NO_ROOM : NO_LEADER);
+        refuse(item.request, this.#isTooNew(group, item) ? tooNew(NOT_YET) : hasLeader ? NO_ROOM : NO_LEADER);
       }
     }
   }
@@ -180,49 +180,49 @@ export class Router {
   /** Returns false if the request has no route at present. */
   #dispatch(group: GroupId, request: Request, args: readonly Uint8Array[], arrivedMs: number): boolean {
     const replica = this.#dependencies.replicas.get(group);
-    const standing = this.#standing(replica);
-    const way = ROUTES[this.#kind(group, request)][standing];
-    switch (way) {
-      case "here":
+    const role = this.#roleOf(replica);
+    const route = ROUTES[this.#kindOf(group, request)][role];
+    switch (route) {
+      case "local":
         return this.#submit(replica as Replica, request, args, arrivedMs);
-      case "stale":
+      case "localStale":
         if (replica?.requests.hasRoomForReads !== true) return false;
         replica.requests.readStale(request, args, arrivedMs);
         return true;
-      case "away":
-        return this.#leave(group, request, args, arrivedMs);
-      case "join":
+      case "remote":
+        return this.#sendToLeader(group, request, args, arrivedMs);
+      case "session":
         if (this.#out.full) return false;
         this.#out.write(group, request, args, arrivedMs);
         return true;
-      case "back":
-        request.giveBack?.();
+      case "return":
+        request.returnToSender?.();
         return true;
-      case "lost":
-        refuse(request, lostReply(replica as Replica));
+      case "fail":
+        refuse(request, unavailableReply(replica as Replica));
         return true;
       case "wait":
-        if (standing === "unsettled") mark("router: waits for writes in doubt");
+        if (role === "inDoubt") mark("router: waits for writes in doubt");
         return false;
     }
   }
 
-  #standing(replica: Replica | undefined): Standing {
+  #roleOf(replica: Replica | undefined): ReplicaRole {
     if (replica === undefined) return "absent";
-    if (replica.leads) return "leads";
-    if (!replica.serves && membersOf(this.#dependencies.map.current, replica.group).length <= 1) return "lost";
-    if (replica.requests.hasWritesInDoubt) return "unsettled";
-    return replica.serves ? "follows" : "absent";
+    if (replica.leads) return "leader";
+    if (!replica.serves && membersOf(this.#dependencies.map.current, replica.group).length <= 1) return "unavailable";
+    if (replica.requests.hasWritesInDoubt) return "inDoubt";
+    return replica.serves ? "follower" : "absent";
   }
 
-  #kind(group: GroupId, request: Request): Kind {
-    if (request.giveBack !== undefined) return "given";
-    if (!request.spec.flags.includes("write")) return request.stale ? "stale" : "free";
+  #kindOf(group: GroupId, request: Request): Kind {
+    if (request.returnToSender !== undefined) return "forwarded";
+    if (!request.spec.flags.includes("write")) return request.stale ? "staleRead" : "unordered";
     // A client that follows redirections, or has its own session, keeps the order itself where it matters.
-    if (request.redirect || request.origin !== undefined) return "free";
+    if (request.redirect || request.origin !== undefined) return "unordered";
     if (!this.#out.busy(group)) return "write";
     mark("router: write stays in the session");
-    return "behind";
+    return "nextWrite";
   }
 
   #submit(replica: Replica, request: Request, args: readonly Uint8Array[], arrivedMs: number): boolean {
@@ -240,7 +240,7 @@ export class Router {
   }
 
   /** Sends the request to the leader's node. Returns false if that node is unknown or unreachable. */
-  #leave(group: GroupId, request: Request, args: readonly Uint8Array[], arrivedMs: number): boolean {
+  #sendToLeader(group: GroupId, request: Request, args: readonly Uint8Array[], arrivedMs: number): boolean {
     const { hints, map, self } = this.#dependencies;
     const node = hints.reachableLeader(group);
     if (node === undefined || node === self) return false;
@@ -253,29 +253,29 @@ export class Router {
     if (request.origin !== undefined && this.#dependencies.upgrade.levelOf(node) === undefined) return false;
     // Two kinds of writes need no session of this node, because repeating them is harmless: those of the meta group,
     // and those with a client's own session.
-    const once = group === META_GROUP || request.origin !== undefined;
-    if (!once && request.spec.flags.includes("write")) this.#out.write(group, request, args, arrivedMs);
+    const isIdempotent = group === META_GROUP || request.origin !== undefined;
+    if (!isIdempotent && request.spec.flags.includes("write")) this.#out.write(group, request, args, arrivedMs);
     else this.#out.read(group, node, request, args, arrivedMs);
     return true;
   }
 }
 
-const lostReply = ({ stopped, damage }: Replica): ErrorReply =>
-  errorReply("CLUSTERDOWN", `The shard's only replica does not serve. ${(stopped ?? damage)?.message ?? ""}`);
+const unavailableReply = ({ stopped, corruption }: Replica): ErrorReply =>
+  errorReply("CLUSTERDOWN", `The shard's only replica does not serve. ${(stopped ?? corruption)?.message ?? ""}`);
 
 /**
  * Whether the write needs a higher format level than the shard has, so that some replica might be unable to decode it.
  * Reads are never too new, because they are not logged.
  */
-const isTooNew = ({ machine }: Replica, { spec, slot }: Request, args: readonly Uint8Array[]): boolean =>
-  machine.level < LEVEL_NEWEST && spec.flags.includes("write") && levelOf(spec, slot, args) > machine.level;
+const isTooNew = ({ stateMachine }: Replica, { spec, slot }: Request, args: readonly Uint8Array[]): boolean =>
+  stateMachine.level < LEVEL_NEWEST && spec.flags.includes("write") && levelOf(spec, slot, args) > stateMachine.level;
 
 /**
  * Whether a write in a client's session must wait because the leader's format level may be outdated. The encoding of
  * such a write depends on the level, and a new leader may not have applied the entry that raised the level.
  */
-const mayNotKnowLevel = ({ machine, term }: Replica, { origin }: Request): boolean =>
-  machine.level < LEVEL_3 && origin?.isFromClient === true && machine.applied.term !== term;
+const mayNotKnowLevel = ({ stateMachine, term }: Replica, { origin }: Request): boolean =>
+  stateMachine.level < LEVEL_3 && origin?.isFromClient === true && stateMachine.applied.term !== term;
 
 const tooNew = (why: string): ErrorReply => err(new SherdError("SHERD_LEVEL_NOT_YET", `${why}.`).message);
 
@@ -290,7 +290,7 @@ function refusalOf(replica: Replica, request: Request, { hints, name }: RoutingD
 }
 
 function refuse(request: Request, reply: Reply): void {
-  if (request.giveBack !== undefined) request.giveBack();
+  if (request.returnToSender !== undefined) request.returnToSender();
   else request.complete(reply);
 }
 

@@ -24,7 +24,7 @@ class Side {
   readonly marks: LevelMarks[] = [];
   readonly up: Set<NodeId> = new Set();
   readonly raised: Request[] = [];
-  readonly replicas: { group: GroupId; leads: boolean; accepts: boolean; machine: { level: number } }[];
+  readonly replicas: { group: GroupId; leads: boolean; accepts: boolean; stateMachine: { level: number } }[];
   readonly upgrade: Upgrade;
   leaderless = false;
   nowMs = 0;
@@ -35,7 +35,7 @@ class Side {
       group,
       leads: name === "a",
       accepts: true,
-      machine: { level: LEVEL_1 },
+      stateMachine: { level: LEVEL_1 },
     }));
     const submitWrite = (request: Request): number => this.raised.push(request);
     const replicas = new Map(
@@ -64,7 +64,7 @@ class Side {
         RAISE_LEVEL,
         [encodeLevel(level), new Uint8Array([7, 0, 0, 0, 7, 0, 0, 0])],
       ]);
-      for (const { machine } of this.replicas) machine.level = level;
+      for (const { stateMachine } of this.replicas) stateMachine.level = level;
       request.complete({ type: "simple", text: "OK" });
     }
   }
@@ -146,7 +146,7 @@ test("the upgrade waits neither for a node declared dead nor for the node that r
 
 test("a level in effect in one group is raised in all groups, even if nodes are down", () => {
   const a = new Side("a", { ...FIRST_MARKS, marked: LEVEL_NEWEST, least: LEVEL_NEWEST });
-  (a.replicas[0] as Side["replicas"][0]).machine.level = LEVEL_NEWEST;
+  (a.replicas[0] as Side["replicas"][0]).stateMachine.level = LEVEL_NEWEST;
   a.upgrade.tick();
   expect(a.raised).toHaveLength(1);
   expect(a.finish()).toBeUndefined();
@@ -217,7 +217,7 @@ test("a new cluster with a node of 0.2.0 reaches level 2 by itself, and level 3 
 test("a node that an earlier upgrade left out has to be left out again", () => {
   const marks = { marked: LEVEL_3, least: LEVEL_2, without: [idOf("c")] };
   const [a, b] = [new Side("a", marks), new Side("b", marks)];
-  for (const { machine } of a.replicas) machine.level = LEVEL_2;
+  for (const { stateMachine } of a.replicas) stateMachine.level = LEVEL_2;
   talk(a, b);
   expect(a.raised).toEqual([]);
   expect(a.finish()).toMatch(/^c cannot be reached/);
@@ -228,7 +228,7 @@ test("a node that an earlier upgrade left out has to be left out again", () => {
 
 test("level 2 in effect on another node is raised here too, even if nodes are down", () => {
   const [a, b] = [new Side("a", MARKED_2), new Side("b", MARKED_2)];
-  for (const { machine } of b.replicas) machine.level = LEVEL_2;
+  for (const { stateMachine } of b.replicas) stateMachine.level = LEVEL_2;
   talk(a, b);
   expect(a.raised).toHaveLength(GROUPS.length);
   a.apply(LEVEL_2);

@@ -55,7 +55,7 @@ export class Upgrade {
 
   #inForce(): Level {
     let level = LEVEL_1;
-    for (const { machine } of this.#at.replicas.values()) level = Math.max(level, machine.level);
+    for (const { stateMachine } of this.#at.replicas.values()) level = Math.max(level, stateMachine.level);
     return level;
   }
 
@@ -162,9 +162,9 @@ export class Upgrade {
     if (inForce > directory.marks.least) directory.raise(inForce, []);
     let agreed: Level | undefined;
     for (const replica of this.#at.replicas.values()) {
-      if (!replica.leads || replica.machine.level >= directory.newest) continue;
+      if (!replica.leads || replica.stateMachine.level >= directory.newest) continue;
       agreed ??= Math.max(this.#agreed(), inForce);
-      if (replica.machine.level < agreed) this.#raise(replica, agreed);
+      if (replica.stateMachine.level < agreed) this.#raise(replica, agreed);
     }
   }
 

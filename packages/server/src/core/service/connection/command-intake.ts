@@ -172,14 +172,14 @@ export class CommandIntake {
     switch (parser.next()) {
       case Parsed.command:
         return this.#startParsed();
-      case Parsed.refused:
+      case Parsed.overLimit:
         // The rejected command may have been part of a transaction, which must not run without it.
         this.#transactions?.abort();
         return this.#reply(err(parser.problem));
-      case Parsed.early:
+      case Parsed.tooLargeWhileLoading:
         this.#transactions?.abort();
         return this.#reply(LOADING);
-      case Parsed.broken:
+      case Parsed.protocolError:
         this.#reply(err(parser.problem));
         this.#client.finish();
         return false;
@@ -216,8 +216,9 @@ export class CommandIntake {
     const origin = originOf(session, sequence, ackedBelow);
     if ("kind" in origin) return this.#reject(spec, given, origin);
     const inner = findCommand(parser.source, parser.from(ONCE_ARGS), parser.to(ONCE_ARGS));
-    const fits = inner === undefined || inner.opcode !== 0 || inner.subcommands !== undefined || inner.name === "exec";
-    return fits ? this.#checkAndStart(inner, ONCE_ARGS, origin) : this.#reject(spec, given, NOT_ONCE);
+    const isAllowed =
+      inner === undefined || inner.opcode !== 0 || inner.subcommands !== undefined || inner.name === "exec";
+    return isAllowed ? this.#checkAndStart(inner, ONCE_ARGS, origin) : this.#reject(spec, given, NOT_ONCE);
   }
 
   /** Checks and starts the command whose name is the parser's argument `at`. Returns false if the command must wait. */
@@ -416,9 +417,9 @@ export class CommandIntake {
   #reject(spec: CommandSpec | undefined, args: readonly Uint8Array[], reply: Reply): boolean {
     // A client that ignores a failed SELECT would send its next commands to the wrong database.
     const [database] = args;
-    const isOther =
+    const isFailedSelect =
       spec?.name === "select" && database !== undefined && parseDatabase(database) !== this.#client.database;
-    if (isOther) this.#client.selectFailed = true;
+    if (isFailedSelect) this.#client.selectFailed = true;
     return this.#reply(this.#shared.countRejected(spec, spec?.name === "exec" ? this.#discard(reply) : reply));
   }
 

@@ -225,10 +225,10 @@ export class Connection extends Client implements ScheduledWork {
       // Reads that the user's ACL rules no longer allow have just been rejected.
       this.#flush();
     }
-    const over = !this.busy && this.#shouldClose(more);
-    if (over) this.#finishing = true;
+    const isDone = !this.busy && this.#shouldClose(more);
+    if (isDone) this.#finishing = true;
     this.#regulateInput();
-    if (over) this.socket.close();
+    if (isDone) this.socket.close();
     else if (this.#halfClosed) this.blockedBy?.unblock?.();
   }
 
@@ -238,7 +238,7 @@ export class Connection extends Client implements ScheduledWork {
     this.backlog.setStalled(this.#isStalled());
     // Input that will not be executed is read and discarded. Otherwise a client that is still writing would never get
     // to read its last replies, and closing a socket with unread input resets the connection.
-    const reads = this.#finishing || this.#ended || (this.backlog.acceptsMore && !this.#keepsPause());
+    const reads = this.#finishing || this.#ended || (this.backlog.acceptsMore && !this.#mustStayPaused());
     if (reads !== this.#paused) return;
     this.#paused = !reads;
     if (reads) this.socket.resume();
@@ -249,7 +249,7 @@ export class Connection extends Client implements ScheduledWork {
    * Whether a paused socket must stay paused although its backlog has room. That is the case while the commands that
    * have moved from the backlog into the parser still wait to start.
    */
-  #keepsPause(): boolean {
+  #mustStayPaused(): boolean {
     return this.#paused && this.#waiting && !this.#isStalled();
   }
 

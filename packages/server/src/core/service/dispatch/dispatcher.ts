@@ -40,8 +40,8 @@ export class Dispatcher {
   }
 
   /**
-   * Returns the `shardOf` argument for a client's commands. It is undefined for a client that follows redirects, because
-   * Redis Cluster requires the keys of a command to share one slot.
+   * Returns the `shardOf` argument for a client's commands. It is undefined for a client that follows redirects,
+   * because Redis Cluster requires the keys of a command to share one slot.
    */
   shardLookupFor({ redirect }: { readonly redirect: boolean }): ShardOf | undefined {
     return redirect ? undefined : this.#shardOf;
@@ -89,8 +89,8 @@ export class Dispatcher {
   }
 
   /**
-   * Executes a write as soon as admission control allows it, for callers that keep no queue of their own. Writes with the
-   * same `client` count as one client for fair queuing.
+   * Executes a write as soon as admission control allows it, for callers that keep no queue of their own. Writes with
+   * the same `client` count as one client for fair queuing.
    */
   executeWhenAdmitted(write: Request, client: string): void {
     const complete = (reply: Reply): void => {

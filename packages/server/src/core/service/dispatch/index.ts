@@ -7,8 +7,8 @@
  * - A script of a restricted user always carries that user's ACL rules to the shard.
  * - Routing a single-key command allocates nothing.
  *
- * It does not: parse a protocol, authenticate clients, keep a connection's commands in order (`connection` does), or find a
- * shard's leader (`routing` does).
+ * It does not: parse a protocol, authenticate clients, keep a connection's commands in order (`connection` does), or
+ * find a shard's leader (`routing` does).
  */
 export { type ShardCommand, withAclRules } from "./acl-rules.ts";
 export { type CostedRequest, Dispatcher, USE_HANDLER } from "./dispatcher.ts";

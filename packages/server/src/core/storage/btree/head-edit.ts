@@ -15,20 +15,20 @@ export class HeadEdit {
   readonly #deltas: number[] = [];
   #count = 0;
   /** The offset and the new bytes of a change to the type-specific data. */
-  #addedAt = 0;
-  #added: Uint8Array = EMPTY_BYTES;
+  #typeDataAt = 0;
+  #typeData: Uint8Array = EMPTY_BYTES;
 
   begin(length: number): void {
     this.before = length;
     this.after = length;
     this.#count = 0;
-    this.#added = EMPTY_BYTES;
+    this.#typeData = EMPTY_BYTES;
   }
 
   /** Overwrites type-specific data, which follows the trees, without changing its length. */
   replace(at: number, bytes: Uint8Array): void {
-    this.#addedAt = at;
-    this.#added = bytes;
+    this.#typeDataAt = at;
+    this.#typeData = bytes;
   }
 
   /** Adds `delta` to the element count of a tree whose root is a separate page. */
@@ -51,7 +51,7 @@ export class HeadEdit {
 
   /** The number of bytes written, which is charged to the command. */
   get bytes(): number {
-    let bytes = this.#added.length;
+    let bytes = this.#typeData.length;
     for (let i = 0; i < this.#count; i += 1) bytes += this.#edits[i]?.bytes ?? 4;
     return bytes;
   }
@@ -59,14 +59,14 @@ export class HeadEdit {
   /** Applies the change in place. `buffer` must start with the payload and be large enough for the result. */
   applyInPlace(buffer: Uint8Array): void {
     let length = this.before;
-    if (this.#added.length > 0) buffer.set(this.#added, this.#addedAt);
+    if (this.#typeData.length > 0) buffer.set(this.#typeData, this.#typeDataAt);
     // Go from last to first, so that the offsets of earlier trees stay valid.
     for (let i = this.#count - 1; i >= 0; i -= 1) {
       const start = this.#starts[i] as number;
       const edit = this.#edits[i];
       if (edit === undefined) putCount(buffer, start + 2, this.#deltas[i] as number);
       else {
-        makeRoot(buffer, start, edit, length);
+        editInlineRoot(buffer, start, edit, length);
         length += edit.after - edit.before;
       }
     }
@@ -80,7 +80,7 @@ function putCount(buffer: Uint8Array, at: number, delta: number): void {
 }
 
 /** Edits the inline root whose length field is at `start`, in a payload of `length` bytes. */
-function makeRoot(buffer: Uint8Array, start: number, edit: PageEdit, length: number): void {
+function editInlineRoot(buffer: Uint8Array, start: number, edit: PageEdit, length: number): void {
   const { before, after } = edit;
   const from = start + 2;
   const following = from + before;

@@ -2,12 +2,13 @@ import { keyBytesOf, levelOf, membersOf } from "./page.ts";
 import { HAS_CLAIM_PAGE, HAS_EXCLUSIVE_ID, HAS_PAGES, idOf } from "./tree-value.ts";
 
 /*
- * A page is named by its slot, its value's id and its number. Level 2 could give the same id to several values, so level 3 does not
- * trust an id without the flag HAS_EXCLUSIVE_ID. Such an id is called a legacy id.
+ * A page is named by its slot, its value's id and its number. Level 2 could give the same id to several values, so
+ * level 3 does not trust an id without the flag HAS_EXCLUSIVE_ID. Such an id is called a legacy id.
  *
- * Values that share an id and are still intact have different page numbers. Before one of them writes a page at level 3, it claims the
- * id by storing CLAIM_PAGE, and continues with page numbers that the others cannot have. If the id is claimed already, or another value
- * has one of the root pages, whose numbers are fixed, it moves to a new id instead (`commands/collections/exclusive-id.ts`).
+ * Values that share an id and are still intact have different page numbers. Before one of them writes a page at level
+ * 3, it claims the id by storing CLAIM_PAGE, and continues with page numbers that the others cannot have. If the id is
+ * claimed already, or another value has one of the root pages, whose numbers are fixed, it moves to a new id instead
+ * (`commands/collections/exclusive-id.ts`).
  */
 
 /** A value that claims its legacy id numbers its new pages from here on. Level 2 counted up from 16. */
@@ -24,6 +25,9 @@ export function markIdExclusive(payload: Uint8Array, withClaimPage: boolean): vo
   payload[0] = (payload[0] as number) | HAS_EXCLUSIVE_ID | (withClaimPage ? HAS_CLAIM_PAGE : 0);
 }
 
-/** Whether the page can be the root of a tree with this many elements. A root that another value has overwritten rarely can. */
+/**
+ * Whether the page can be the root of a tree with this many elements. A root that another value has overwritten rarely
+ * can.
+ */
 export const isRootOf = (page: Uint8Array, keyBytes: number, count: number): boolean =>
   levelOf(page) > 0 && keyBytesOf(page) === keyBytes && membersOf(page) === count;

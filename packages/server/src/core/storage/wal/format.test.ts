@@ -42,8 +42,8 @@ const ENTRIES: readonly Entry[] = [
 ];
 
 /** Builds a frame whose body `write` produces. */
-function frame(kind: FrameKind, write: (writer: ZeroCopyWriter) => void, lentBytesMin?: number): Uint8Array {
-  const writer = new ZeroCopyWriter(undefined, lentBytesMin);
+function frame(kind: FrameKind, write: (writer: ZeroCopyWriter) => void, zeroCopyBytesMin?: number): Uint8Array {
+  const writer = new ZeroCopyWriter(undefined, zeroCopyBytesMin);
   writer.skip(FRAME_HEADER_BYTES);
   write(writer);
   return concatBytes(finishFrame(writer, SEGMENT, { number: 2 ** 33 + 5, kind, firstLive: 6 }, ENV));
@@ -146,5 +146,5 @@ test("zero-copy data produces the same frame", () => {
     }
   };
   const copied = frame(FrameKind.records, write);
-  for (const lentBytesMin of [1, 5, 8]) expect(frame(FrameKind.records, write, lentBytesMin)).toEqual(copied);
+  for (const zeroCopyBytesMin of [1, 5, 8]) expect(frame(FrameKind.records, write, zeroCopyBytesMin)).toEqual(copied);
 });

@@ -25,8 +25,8 @@ export class Frame {
   /** Once the frame is durable, the segments before this one are no longer needed. */
   firstLive = 0;
 
-  constructor(lentBytesMin: number | undefined) {
-    this.writer = new ZeroCopyWriter(64 * 1024, lentBytesMin);
+  constructor(zeroCopyBytesMin: number | undefined) {
+    this.writer = new ZeroCopyWriter(64 * 1024, zeroCopyBytesMin);
   }
 
   begin(location: FrameLocation): void {
@@ -78,7 +78,7 @@ export class FrameQueue {
   readonly #bytesOf: (sequence: number) => number;
   readonly #segmentBytes: number;
   readonly #frameBytesMax: number;
-  readonly #lentBytesMin: number | undefined;
+  readonly #zeroCopyBytesMin: number | undefined;
   readonly #closed: Frame[] = [];
   readonly #spare: Frame[] = [];
   #open: Frame;
@@ -93,7 +93,7 @@ export class FrameQueue {
     readonly firstLive: number;
     readonly segmentBytes: number;
     readonly frameBytesMax: number;
-    readonly lentBytesMin: number | undefined;
+    readonly zeroCopyBytesMin: number | undefined;
     readonly bytesOf: (sequence: number) => number;
   }) {
     assert(options.segmentBytes >= 2 * SEGMENT_HEADER_BYTES, "a segment has room for frames");
@@ -101,10 +101,10 @@ export class FrameQueue {
     assert(options.frameBytesMax % FRAME_ALIGN === 0, "the maximum frame size is aligned");
     this.#segmentBytes = options.segmentBytes;
     this.#frameBytesMax = options.frameBytesMax;
-    this.#lentBytesMin = options.lentBytesMin;
+    this.#zeroCopyBytesMin = options.zeroCopyBytesMin;
     this.#bytesOf = options.bytesOf;
     this.firstLive = options.firstLive;
-    this.#open = new Frame(options.lentBytesMin);
+    this.#open = new Frame(options.zeroCopyBytesMin);
     this.#open.begin(options.location);
   }
 
@@ -194,7 +194,7 @@ export class FrameQueue {
   }
 
   #begin(location: FrameLocation): void {
-    this.#open = this.#spare.pop() ?? new Frame(this.#lentBytesMin);
+    this.#open = this.#spare.pop() ?? new Frame(this.#zeroCopyBytesMin);
     this.#open.begin(location);
   }
 }

@@ -149,7 +149,7 @@ class WriteAheadLog implements Log {
       firstLive: recovery.firstLive,
       segmentBytes,
       frameBytesMax: options.frameBytesMax ?? LOG_FRAME_BYTES_MAX,
-      lentBytesMin: options.lentBytesMin,
+      zeroCopyBytesMin: options.zeroCopyBytesMin,
       bytesOf: (sequence) => this.#segments.bytesOf(sequence),
     });
     this.#reader = new EntryReader(env, disk, this.#segments, (state) => this.#groups.get(state.id) === state);

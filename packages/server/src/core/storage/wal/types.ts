@@ -30,7 +30,7 @@ export interface LogOptions {
   readonly segmentBytes?: number;
   readonly frameBytesMax?: number;
   /** Entry data of at least this size is written from its own buffer, without a copy into the frame. */
-  readonly lentBytesMin?: number;
+  readonly zeroCopyBytesMin?: number;
   readonly retainedBytesMax?: number;
   readonly pinnedBytesMax?: number;
   readonly keptBytesMax?: number;

@@ -225,12 +225,12 @@ function write(
     if (row !== null) context.delete(slot, key);
     return;
   }
-  const { id, pages, edits, unlinked: cut, payload } = saved;
+  const { id, pages, edits, unlinked, payload } = saved;
   if (pages.size > 0) for (const [page, bytes] of pages) context.values.putPage(slot, id, page, bytes);
   for (const edit of edits) context.values.editPage(slot, id, edit);
-  if (cut.length > 0) context.values.unlink(slot, id, cut);
-  const end = expiresAtMs ?? (row === null ? 0 : row.expiresAtMs);
-  context.put(slot, key, newRow(type.kind, end, context.version, payload));
+  if (unlinked.length > 0) context.values.unlink(slot, id, unlinked);
+  const expiry = expiresAtMs ?? (row === null ? 0 : row.expiresAtMs);
+  context.put(slot, key, newRow(type.kind, expiry, context.version, payload));
 }
 
 export const REPLY_TOO_LARGE: Reply = err(`the reply exceeds ${REPLY_BYTES_MAX} bytes; ask for less at once`);

@@ -41,7 +41,7 @@ function setFields(context: CommandContext, slot: Slot, args: Args): number {
   return added;
 }
 
-const pairsOf =
+const requireFieldValuePairs =
   (name: string) =>
   (args: Args): void => {
     if (args.length % 2 === 0) throw new ReplyError(wrongArity(name));
@@ -121,7 +121,7 @@ export const hashCommands: readonly CommandSpec[] = defineCommands("hash", [
     keys: ONE_KEY,
     keyUses: ["RW update"],
     replies: ["integer"],
-    parse: pairsOf("hset"),
+    parse: requireFieldValuePairs("hset"),
     run: (context, slot, args) => integer(setFields(context, slot, args)),
   },
   {
@@ -137,7 +137,7 @@ export const hashCommands: readonly CommandSpec[] = defineCommands("hash", [
     keys: ONE_KEY,
     keyUses: ["RW update"],
     replies: ["simple"],
-    parse: pairsOf("hmset"),
+    parse: requireFieldValuePairs("hmset"),
     run(context, slot, args) {
       setFields(context, slot, args);
       return OK;

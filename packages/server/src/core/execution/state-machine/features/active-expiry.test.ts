@@ -158,7 +158,7 @@ test("what could not be removed is looked for again", () => {
   world.add(["lost", 1], ["refused", 2]);
   expect(world.tick(EXPIRY_SWEEP_MS)).toEqual(["lost", "refused"]);
   world.proposed.splice(0, 1)[0]?.complete({ type: "error", kind: "INDETERMINATE", text: "" });
-  world.proposed.splice(0, 1)[0]?.giveBack?.();
+  world.proposed.splice(0, 1)[0]?.returnToSender?.();
   expect(world.tick(EXPIRY_SWEEP_MS)).toEqual(["lost", "refused"]);
 });
 
@@ -169,7 +169,7 @@ test("who leads again begins anew, and hears nothing of what was asked before", 
   const before = world.proposed.splice(0);
   world.expiry.leadershipLost();
   expect(world.tick(EXPIRY_SWEEP_MS)).toEqual(["gone"]);
-  for (const request of before) request.giveBack?.();
+  for (const request of before) request.returnToSender?.();
   expect(world.tick(EXPIRY_SWEEP_MS)).toEqual(["gone"]);
   expect(world.asked).toEqual([0, 0]);
 });

@@ -30,7 +30,10 @@ export const EXPIRY_LATE_MS: number = 15 * 60_000;
 export interface ExpiryState {
   readonly space: Keyspace;
   readonly counts: Pick<KeyCounts, "expiring" | "hashesWithTtls">;
-  /** A hint for prefetching: the rows that are not in memory and that deleting the hash's fields expired by `clockMs` will need. */
+  /**
+   * A hint for prefetching: the rows that are not in memory and that deleting the hash's fields expired by `clockMs`
+   * will need.
+   */
   missingForFields(slot: Slot, key: Uint8Array, fieldsMax: number, clockMs: number): readonly RowNeed[];
 }
 

@@ -3,7 +3,10 @@ import { OK } from "../../commands/index.ts";
 import type { Databases } from "../databases.ts";
 import type { ShardFeature, ShardState } from "../feature.ts";
 
-/** SWAPDB, FLUSHDB and FLUSHALL. They take constant time, because they change or drop whole keyspaces and never visit a key. */
+/**
+ * SWAPDB, FLUSHDB and FLUSHALL. They take constant time, because they change or drop whole keyspaces and never visit a
+ * key.
+ */
 export const databaseFeature = (
   { space, counts, context }: ShardState,
   databases: Databases,

@@ -4,8 +4,8 @@ import type { ShardFeature, ShardState } from "../feature.ts";
 import { ActiveExpiry, type ExpiryState } from "./active-expiry.ts";
 
 /**
- * Expiry of keys and hash fields. Commands decide by log time whether something has expired, so these operations only reclaim space.
- * Their slots carry the store's number of the database, as the expiry index does.
+ * Expiry of keys and hash fields. Commands decide by log time whether something has expired, so these operations only
+ * reclaim space. Their slots carry the store's number of the database, as the expiry index does.
  */
 export function expiryFeature(state: ShardState): ShardFeature<"time" | "expireKey" | "expireFields"> {
   const { space, applied, counts, context, limits } = state;

@@ -11,7 +11,8 @@ export const formatLevelFeature = (
   operations: {
     level({ args: [target, seeds] }) {
       const isRaised = level.raise(decodeLevel(target, `shard ${space.group}, index ${applied.index + 1}`));
-      // Collections exist from level 2 on and are ordered by these hash seeds, so the seeds are set only when level 1 ends.
+      // Collections exist from level 2 on and are ordered by these hash seeds, so the seeds are set only when level 1
+      // ends.
       if (isRaised && context.level === LEVEL_1 && seeds !== undefined) context.values.setSeeds(seeds);
       return OK;
     },

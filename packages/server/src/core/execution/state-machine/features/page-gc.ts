@@ -13,8 +13,9 @@ import { NO_LIMITS } from "../row-context.ts";
 import type { ShardValues } from "../shard-values.ts";
 
 /**
- * Garbage collection of B+tree pages. DEL, LTRIM and expiry unlink whole subtrees without reading them and put their roots into a
- * queue. The queue is replicated state, so every replica deletes the same pages, also one that has just installed a snapshot.
+ * Garbage collection of B+tree pages. DEL, LTRIM and expiry unlink whole subtrees without reading them and put their
+ * roots into a queue. The queue is replicated state, so every replica deletes the same pages, also one that has just
+ * installed a snapshot.
  */
 export const pageGcFeature = ({ context }: ShardState): ShardFeature<"collectPages"> => ({
   operations: {

@@ -15,8 +15,9 @@ import { type SessionLimits, Sessions } from "../sessions.ts";
 type Operation = "sessionOpen" | "sessionClose" | "refuse";
 
 /**
- * Deduplicates retried writes (Raft thesis, section 6.3). A command with a session runs once, and a retry gets the stored reply.
- * Nodes forward their clients' writes in ordered sessions. Client libraries have unordered sessions of their own.
+ * Deduplicates retried writes (Raft thesis, section 6.3). A command with a session runs once, and a retry gets the
+ * stored reply. Nodes forward their clients' writes in ordered sessions. Client libraries have unordered sessions of
+ * their own.
  */
 export class SessionFeature implements ShardFeature<Operation>, CommandGuard {
   readonly guard: CommandGuard = this;
@@ -45,7 +46,7 @@ export class SessionFeature implements ShardFeature<Operation>, CommandGuard {
 
   readonly operations: ShardFeature<Operation>["operations"] = {
     sessionOpen: ({ args: [base] }, place) => {
-      assert(this.#state.applied.done < PLACES, "an entry has fewer commands than places");
+      assert(this.#state.applied.commandsApplied < PLACES, "an entry has fewer commands than places");
       if (base !== undefined) return this.#ofClients.open(place, decodeSessionNumber(base));
       this.#ofNodes.open(place, this.#state.context.nowMs);
       return integer(place);

@@ -22,7 +22,7 @@ export class Level1Check {
    * entry that cannot be decoded: level 1 stores no position within an entry, so an entry must not begin unless it can
    * be completed. `where` names the entry in that error.
    */
-  look(data: Uint8Array, where: string, specOf: (opcode: number) => CommandSpec): void {
+  scanEntry(data: Uint8Array, where: string, specOf: (opcode: number) => CommandSpec): void {
     const scout = this.#scout;
     const context = this.#context;
     this.#refused.length = 0;

@@ -108,7 +108,7 @@ export class Replica {
   constructor(cacheBytes: number, limits: ShardLimits = {}, blockWords?: number) {
     this.#blockWords = blockWords;
     this.#cacheBytes = cacheBytes;
-    this.#limits = { lookBytes: 0, ...limits };
+    this.#limits = { clockCheckBytes: 0, ...limits };
     this.#open();
   }
 
@@ -175,11 +175,11 @@ export class Replica {
     const release = (): void => pins.splice(0).forEach((each) => each.release());
     for (let next = this.#next(all); next !== undefined; next = this.#next(all)) {
       const { index: at } = next;
-      const { done } = this.machine.applied;
+      const { commandsApplied: done } = this.machine.applied;
       const sink = { reply: (n: number, reply: Reply) => this.#said(`${at} ${n}`, this.#give(reply)) };
       const missing = this.machine.apply(next, sink, () => true);
       this.space.applied(this.machine.applied.index);
-      if (missing === undefined || this.machine.applied.done > done) release();
+      if (missing === undefined || this.machine.applied.commandsApplied > done) release();
       if (between()) pins.length = 0;
       else if (missing !== undefined && missing.length > 0) {
         pins.push(this.world.get<Pins>((arrived) => this.space.fetch(missing, arrived)));

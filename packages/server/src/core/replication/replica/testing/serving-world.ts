@@ -53,9 +53,9 @@ export class ServingWorld {
   passes = 0;
   leads = true;
   readonly group = groupId(1);
-  readonly space: Keyspace;
-  readonly keyspace: KeyspaceStatistics = new KeyspaceStatistics();
-  readonly machine: ShardStateMachine;
+  readonly keyspace: Keyspace;
+  readonly statistics: KeyspaceStatistics = new KeyspaceStatistics();
+  readonly stateMachine: ShardStateMachine;
   readonly serving: ReadServer;
   readonly admission: AdmissionControl = new AdmissionControl({
     env: { monotonicMs: () => this.iterationMs, requestIteration: () => void (this.passes += 1) },
@@ -76,8 +76,8 @@ export class ServingWorld {
 
   constructor() {
     const system = initialSystemRows([replicaId(1)]);
-    const space = {
-      database: () => space,
+    const keyspace = {
+      database: () => keyspace,
       group: this.group,
       system: (name: string) => system.get(name),
       systemNames: () => [],
@@ -99,8 +99,13 @@ export class ServingWorld {
         });
       },
     };
-    this.space = space as unknown as Keyspace;
-    this.machine = new ShardStateMachine({ latin1 } as unknown as Env, this.space, commandByOpcode, this.keyspace);
+    this.keyspace = keyspace as unknown as Keyspace;
+    this.stateMachine = new ShardStateMachine(
+      { latin1 } as unknown as Env,
+      this.keyspace,
+      commandByOpcode,
+      this.statistics,
+    );
     const dependencies = {
       env: {
         monotonicMs: () => this.iterationMs,
@@ -124,7 +129,7 @@ export class ServingWorld {
   }
 
   get applied(): ShardStateMachine["applied"]["index"] {
-    return this.machine.applied.index;
+    return this.stateMachine.applied.index;
   }
 
   submitWrite(request: Request): void {
@@ -136,10 +141,10 @@ export class ServingWorld {
     const encoder = new EntryEncoder();
     encoder.add(opcode, SLOT, undefined, args.map(latin1Bytes));
     let answer: Reply | undefined;
-    this.machine.apply(
+    this.stateMachine.apply(
       {
         index: index(this.applied + 1),
-        term: term(this.machine.applied.term + 1),
+        term: term(this.stateMachine.applied.term + 1),
         kind: EntryKind.normal,
         data: encoder.finish(this.clockMs),
       },

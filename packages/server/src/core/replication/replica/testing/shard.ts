@@ -50,8 +50,8 @@ export class ShardLog {
 /** One replica's state on a store that can crash, without Raft: its entries come from a `ShardLog`. */
 export class ShardReplica {
   world: World;
-  machine: ShardStateMachine;
-  space: Keyspace;
+  stateMachine: ShardStateMachine;
+  keyspace: Keyspace;
   reads: KeyReads;
   clockMs = 0;
   readonly #id: ReplicaId;
@@ -63,13 +63,13 @@ export class ShardReplica {
     this.world = world;
     const store = world.open();
     const system = initialSystemRows([this.#id]);
-    this.space =
+    this.keyspace =
       store.keyspaces[0] ?? world.get<Keyspace>((done) => store.createKeyspace(GROUP, this.#id, system, done));
-    this.machine = new ShardStateMachine(world.env, this.space, commandByOpcode);
-    this.space.setOwner({
+    this.stateMachine = new ShardStateMachine(world.env, this.keyspace, commandByOpcode);
+    this.keyspace.setOwner({
       hasRows: true,
       isOnlyCopy: false,
-      onFreeze: () => this.machine.freeze(),
+      onFreeze: () => this.stateMachine.freeze(),
       onDurable: () => undefined,
       onFlushedToTables: () => undefined,
       onCorruption: (error) => {
@@ -92,10 +92,10 @@ export class ShardReplica {
   apply(log: ShardLog, entriesMax: number = Number.POSITIVE_INFINITY): void {
     let left = entriesMax;
     for (const entry of log.entries) {
-      if (entry.index <= this.machine.applied.index || left <= 0) continue;
+      if (entry.index <= this.stateMachine.applied.index || left <= 0) continue;
       left -= 1;
-      applyEntry(this.machine, this.space, entry, undefined, (rows) =>
-        this.world.get<Pins>((done) => this.space.fetch(rows, done)),
+      applyEntry(this.stateMachine, this.keyspace, entry, undefined, (rows) =>
+        this.world.get<Pins>((done) => this.keyspace.fetch(rows, done)),
       );
     }
   }

@@ -65,10 +65,10 @@ export class ReplyQueue {
     this.#silent = replies;
   }
 
-  enqueue(place: ReplyEntry): void {
-    if (this.#last === undefined) this.#first = place;
-    else this.#last.next = place;
-    this.#last = place;
+  enqueue(entry: ReplyEntry): void {
+    if (this.#last === undefined) this.#first = entry;
+    else this.#last.next = entry;
+    this.#last = entry;
     this.length += 1;
   }
 
@@ -79,8 +79,8 @@ export class ReplyQueue {
   }
 
   /** Marks a command that may publish. As in Valkey, its client gets the reply before the message. */
-  holdMessagesAfter(place: ReplyEntry): void {
-    this.#messagesAfter = place;
+  holdMessagesAfter(entry: ReplyEntry): void {
+    this.#messagesAfter = entry;
   }
 
   /**
@@ -159,19 +159,19 @@ export class ReplyQueue {
       this.waitingBytes += replyBytes(request.reply as Reply);
       return false;
     }
-    let place: ReplyEntry | undefined = request;
-    while (place?.reply !== undefined) {
-      if (place !== request) this.waitingBytes -= replyBytes(place.reply);
-      this.#write(place.reply);
+    let entry: ReplyEntry | undefined = request;
+    while (entry?.reply !== undefined) {
+      if (entry !== request) this.waitingBytes -= replyBytes(entry.reply);
+      this.#write(entry.reply);
       this.length -= 1;
-      if (place === this.#messagesAfter) this.#messagesAfter = undefined;
-      const written: ReplyEntry = place;
-      place = written.next;
+      if (entry === this.#messagesAfter) this.#messagesAfter = undefined;
+      const written: ReplyEntry = entry;
+      entry = written.next;
       // Unlink the entry. If it is in the garbage collector's old generation, it would keep all later entries alive.
       written.next = undefined;
     }
-    this.#first = place;
-    if (place === undefined) this.#last = undefined;
+    this.#first = entry;
+    if (entry === undefined) this.#last = undefined;
     return true;
   }
 
@@ -179,38 +179,38 @@ export class ReplyQueue {
    * Marks the later reads of the same shard to be repeated after `request`, including those that already have replies.
    */
   overtake(request: InFlightRequest): void {
-    for (let place = request.next; place !== undefined; place = place.next) {
-      if (!(place instanceof InFlightRequest) || place.group !== request.group || place.overtaken) continue;
-      if (place.reply?.type === "error") continue;
-      assert(!place.write, "a write waits for the reads before it");
-      place.overtaken = true;
+    for (let entry = request.next; entry !== undefined; entry = entry.next) {
+      if (!(entry instanceof InFlightRequest) || entry.group !== request.group || entry.overtaken) continue;
+      if (entry.reply?.type === "error") continue;
+      assert(!entry.write, "a write waits for the reads before it");
+      entry.overtaken = true;
       // A read whose reply was dropped for its size has been counted already.
-      if (place.droppedBytes === undefined) this.readsToRepeat += 1;
-      if (place.reply === undefined) continue;
-      this.waitingBytes -= replyBytes(place.reply);
-      this.#order.started(place);
-      place.drop();
+      if (entry.droppedBytes === undefined) this.readsToRepeat += 1;
+      if (entry.reply === undefined) continue;
+      this.waitingBytes -= replyBytes(entry.reply);
+      this.#order.started(entry);
+      entry.drop();
     }
   }
 
   /** Repeats the dropped reads at the head of the queue, as many as the output buffer can hold. */
   repeatReads(execute: (request: InFlightRequest) => void): void {
     let bytes = 0;
-    let place = this.#first;
-    while (place instanceof InFlightRequest && place.droppedBytes !== undefined) {
-      bytes += place.droppedBytes;
-      if (bytes > CONNECTION_OUTPUT_BYTES_MAX && place !== this.#first) return;
-      const { next } = place;
+    let entry = this.#first;
+    while (entry instanceof InFlightRequest && entry.droppedBytes !== undefined) {
+      bytes += entry.droppedBytes;
+      if (bytes > CONNECTION_OUTPUT_BYTES_MAX && entry !== this.#first) return;
+      const { next } = entry;
       this.readsToRepeat -= 1;
-      place.resume();
-      execute(place);
-      place = next;
+      entry.resume();
+      execute(entry);
+      entry = next;
     }
   }
 
   /** Removes the only entry. The caller then passes its reply to `add`. */
-  removeOnly(place: ReplyEntry): void {
-    assert(place === this.#first && place === this.#last, "no command starts after a deferred reply");
+  removeOnly(entry: ReplyEntry): void {
+    assert(entry === this.#first && entry === this.#last, "no command starts after a deferred reply");
     this.clear();
   }
 

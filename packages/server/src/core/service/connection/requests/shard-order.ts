@@ -20,14 +20,14 @@ export class ShardOrder {
 
   /** Records that a request is sent to its shard. For a read, this may be a repetition. */
   started({ group, write }: InFlightRequest): void {
-    const open = write ? this.#writes : this.#reads;
-    open[group] = (open[group] ?? 0) + 1;
+    const inFlight = write ? this.#writes : this.#reads;
+    inFlight[group] = (inFlight[group] ?? 0) + 1;
     if (!write) this.#readWindow.started();
   }
 
   completed({ group, write, reply }: InFlightRequest): void {
-    const open = write ? this.#writes : this.#reads;
-    open[group] = (open[group] as number) - 1;
+    const inFlight = write ? this.#writes : this.#reads;
+    inFlight[group] = (inFlight[group] as number) - 1;
     if (!write) this.#readWindow.completed(reply as Reply);
   }
 

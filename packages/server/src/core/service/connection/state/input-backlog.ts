@@ -12,8 +12,9 @@ const BACKLOGS_MEMORY_PART = 0.25;
  */
 export const BACKLOG_BYTES_FREE: number = 64 * KIB;
 /**
- * A backlog may grow by this much for each second of the present stall. A client that reads its replies stalls only briefly, so it
- * keeps a small backlog and feels backpressure. A client that reads nothing reaches BACKLOG_BYTES_MAX in eight seconds.
+ * A backlog may grow by this much for each second of the present stall. A client that reads its replies stalls only
+ * briefly, so it keeps a small backlog and feels backpressure. A client that reads nothing reaches BACKLOG_BYTES_MAX in
+ * eight seconds.
  */
 export const BACKLOG_BYTES_PER_SECOND: number = 128 * MIB;
 /** A client whose backlog cannot grow any more is closed once its stall has lasted this long. */
