@@ -16,17 +16,17 @@ const MAP: ClusterMap = {
 
 /** Options with a store that creates keyspaces asynchronously. `system` provides their system rows. */
 function options(system: (name: string) => Uint8Array | undefined): { options: OpenNodeOptions; turn: () => void } {
-  const spaces: Partial<Keyspace>[] = [];
+  const keyspaces: Partial<Keyspace>[] = [];
   const waiting: (() => void)[] = [];
   const store = {
-    spaces,
+    keyspaces,
     createKeyspace(group: GroupId, replica: ReplicaId, _rows: unknown, done: () => void) {
       waiting.push(() => {
-        spaces.push({ group, replica, system });
+        keyspaces.push({ group, replica, system });
         done();
       });
     },
-    settle: (done: () => void) => done(),
+    flushToTables: (done: () => void) => done(),
   };
   const log = { recovered: new Map(), flush: () => {} };
   const given = {

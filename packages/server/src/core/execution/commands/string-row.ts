@@ -3,7 +3,6 @@ import { newRow, type Row, type RowHead, RowKind } from "../../storage/store/ind
 import { err, errorReply } from "./errors.ts";
 import { type CommandContext, NIL, type Reply } from "./types.ts";
 
-
 export const WRONG_TYPE: Reply = errorReply("WRONGTYPE", "Operation against a key holding the wrong kind of value");
 const TOO_LONG: Reply = err(`string exceeds maximum allowed size (${VALUE_BYTES_MAX} bytes)`);
 
