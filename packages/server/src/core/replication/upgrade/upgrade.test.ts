@@ -120,7 +120,7 @@ test("the upgrade cannot be finished while a node is old or down, or a shard has
   a.up.add(idOf("b"));
   expect(a.finish()).toBe("b has only just connected: try again");
   a.upgrade.heard(idOf("b"), undefined);
-  expect(a.finish("c")).toBe("b runs an older version of sherd: start this one there");
+  expect(a.finish("c")).toBe("b runs an older version of sherd: restart it with this version");
   talk(a, b);
   expect(a.finish("d")).toBe("no node of the cluster is called d");
   expect(a.finish("b", "c")).toBe("b runs, so it is not dead: leave out --without b");

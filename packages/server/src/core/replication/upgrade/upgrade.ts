@@ -119,7 +119,7 @@ export class Upgrade {
     if (!this.#said.has(id)) return `${name} has only just connected: try again`;
     const newest = this.#said.get(id)?.newest ?? LEVEL_1;
     if (newest >= this.#directory.newest) return undefined;
-    return `${name} runs an older version of sherd: start this one there`;
+    return `${name} runs an older version of sherd: restart it with this version`;
   }
 
   /**
@@ -130,7 +130,7 @@ export class Upgrade {
     const others = [...this.#at.map.current.nodes.values()].filter(({ id }) => id !== this.#at.self);
     const old = others.find(({ id }) => this.#said.has(id) && (this.#said.get(id)?.newest ?? LEVEL_1) < level);
     if (old !== undefined) {
-      return `${old.name} runs an older version of sherd: start this one there, then run \`sherd cluster upgrade --finish\``;
+      return `${old.name} runs an older version of sherd: restart it with this version, then run \`sherd cluster upgrade --finish\``;
     }
     const away = others.find(({ id }) => this.#isAway(id) && !this.#isDeclaredDead(id, level));
     if (away !== undefined) {
