@@ -5,7 +5,7 @@ import { threadSources } from "./scripts/thread-sources.ts";
 
 const source = (path: string): string => fileURLToPath(new URL(path, import.meta.url));
 
-/** Tests run the TypeScript sources, so that a stale build can never pass for the code under test. */
+/** Tests run the TypeScript sources, so that they never test a stale build. */
 const alias = [
   { find: /^@sherd\/client\/protocol$/, replacement: source("packages/client/src/protocol/index.ts") },
   { find: /^@sherd\/client$/, replacement: source("packages/client/src/index.ts") },
@@ -16,14 +16,21 @@ const alias = [
   { find: /^sherd$/, replacement: source("packages/server/src/index.ts") },
 ];
 
-/** Scenarios on real processes that hold them to a time. One file at a time, or they measure each other. */
+/**
+ * Tests of real processes that assert durations. They run one file at a time, so that they do not slow each other down.
+ */
 const TIMED = ["test/e2e/{failover,peer-kill,start}.test.ts"];
-/** What takes minutes, or packages of other languages: `npm run long`. */
+/** Tests that take minutes or download packages. `npm run long` runs them. */
 const LONG = "test/long/*.test.ts";
 const LONG_TIMED = "test/long/kills.test.ts";
-/** The limits are for tests that are stuck. A shared machine's disk may take half a second for a sync; that is no failure. */
+/**
+ * These timeouts only catch stuck tests. They are generous because one sync can take half a second on a shared host.
+ */
 const LIMITS = { testTimeout: 300_000, hookTimeout: 180_000 } as const;
-/** Half of the time goes by in waiting: for elections, time-outs and disks. */
+/**
+ * There are more workers than CPUs, because these tests spend half of their time waiting for elections, timeouts and
+ * disks.
+ */
 const PROCESSES_WORKERS = Math.ceil(1.5 * availableParallelism());
 /**
  * On a shared CI machine a process may stall for longer than a test can wait, so tests of real processes are retried there.
@@ -31,7 +38,7 @@ const PROCESSES_WORKERS = Math.ceil(1.5 * availableParallelism());
  */
 const PROCESSES_RETRIES = process.env["CI"] === "true" ? 2 : 0;
 
-/** Tests of real processes. Groups run one after the other. */
+/** Defines a project of tests that start real processes. Projects run one after another, by `groupOrder`. */
 const onProcesses = (
   name: string,
   groupOrder: number,
@@ -56,7 +63,7 @@ export default defineConfig({
   test: {
     globalSetup: [source("scripts/require-redis.ts")],
     setupFiles: [source("scripts/seed-properties.ts")],
-    // A second, by default: on a machine that is busy, what a test waits for may take longer.
+    // The default of one second is too short on a busy host.
     expect: { poll: { timeout: 20_000 } },
     reporters: [source("scripts/progress-reporter.ts"), source("scripts/closing-line-reporter.ts")],
     projects: [
@@ -67,9 +74,10 @@ export default defineConfig({
           include: ["packages/*/src/**/*.test.ts"],
           testTimeout: 120_000,
           pool: "forks",
-          // By default vitest leaves one processor to itself.
+          // By default vitest leaves one CPU unused.
           maxWorkers: availableParallelism(),
-          // Nearly half of the time would go into a new process and the imports of each file. Nothing keeps global state.
+          // Isolation would spend nearly half of the time on starting processes and importing modules. No test has
+          // global state.
           isolate: false,
           sequence: { groupOrder: 0 },
         },

@@ -1,5 +1,6 @@
-// node scripts/bundle.mjs: puts what the compiler made together with the libraries in `packages/server/program`. A node starts from these few
-// files with two thirds of the work that finding and reading eight hundred takes. Names stay, so that traces can be read.
+// node scripts/bundle.mjs bundles the compiler's output and the libraries into `packages/server/program`. Starting a
+// node from the bundle takes two thirds of the work of loading 800 separate files. Names are not minified, so that
+// stack traces stay readable.
 import { readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { createRequire } from "node:module";
 import { dirname, join, relative } from "node:path";
@@ -8,7 +9,10 @@ import { fileURLToPath } from "node:url";
 const PACKAGE = fileURLToPath(new URL("../packages/server", import.meta.url));
 const COMPILED = join(PACKAGE, "dist");
 const PROGRAM = join(PACKAGE, "program");
-/** What a process or a thread begins with. They lie where they do in `dist`, so each finds the others, and what is beside `dist`. */
+/**
+ * The entry points of processes and threads. They keep the relative paths that they have in `dist`, so that they find
+ * each other and the files next to `dist`.
+ */
 const ENTRIES = [
   "cli/main",
   "daemon/embedded/worker",
@@ -19,7 +23,9 @@ const ENTRIES = [
 const { RECORD, folder, sources } = createRequire(import.meta.url)("../packages/server/bin/build.cjs");
 
 const slashes = (path) => path.replaceAll("\\", "/");
-/** A module names other files from its own place, which is another one here. */
+/**
+ * Rewrites `import.meta.url` to each module's original location, because modules resolve other files relative to it.
+ */
 const places = {
   name: "places",
   transform: (code, id) =>
@@ -33,7 +39,9 @@ const places = {
     }),
 };
 
-/** The licences of the libraries whose code is in `modules`: they want to go with it. */
+/**
+ * Returns the licences of the libraries whose code is in `modules`. The licences must be distributed with that code.
+ */
 function licences(modules) {
   const packages = new Set(modules.flatMap((id) => /^.*node_modules[\\/](?:@[^\\/]+[\\/])?[^\\/]+/.exec(id) ?? []));
   return [...packages].map((directory) => {
@@ -46,7 +54,7 @@ function licences(modules) {
 
 async function bundle() {
   const { rolldown } = await import("rolldown");
-  // From here until it is written again, starts load `dist`.
+  // While the record is missing, sherd starts from `dist`.
   rmSync(RECORD, { force: true });
   const made = sources();
   rmSync(PROGRAM, { recursive: true, force: true });
@@ -67,10 +75,7 @@ if (folder() !== "program") {
   try {
     await bundle();
   } catch (error) {
-    // The bundler runs on fewer platforms and versions of Node than sherd does.
-    console.error(
-      "The program could not be put together; sherd runs all the same, from more files, and starts later.",
-      error,
-    );
+    // The bundler supports fewer platforms and versions of Node than sherd does.
+    console.error("Bundling failed. sherd still works, but loads more files and starts more slowly.", error);
   }
 }

@@ -1,12 +1,12 @@
 import type { Reporter, TestModule } from "vitest/node";
 
-/** Prints the one line by which CI judges a run: `N passed, N failed`; what was skipped is named before it. */
+/** Prints the final line that CI reads, `N passed, N failed`. Skipped tests are listed before that line. */
 export default class ClosingLineReporter implements Reporter {
   onTestRunEnd(modules: readonly TestModule[], unhandledErrors: readonly unknown[]): void {
     let passed = 0;
     let failed = unhandledErrors.length;
     for (const module of modules) {
-      // A file that could not even be loaded has no tests to count, yet it is a failure.
+      // A file that failed to load has no tests to count, so the file itself counts as a failure.
       if (module.state() === "failed" && module.errors().length > 0) failed += 1;
       for (const test of module.children.allTests()) {
         const state = test.result().state;

@@ -1,10 +1,10 @@
 /**
- * Groups of files that import each other in a cycle, by Tarjan's algorithm. `imports`: for each file those that it imports.
- * A file in no cycle is in no group.
+ * Finds groups of files that import each other in a cycle, with Tarjan's algorithm for strongly connected components.
+ * `imports` maps each file to the files that it imports. Files outside any cycle are omitted.
  */
 export function cyclesIn(imports) {
   const cycles = [];
-  /** When each file was met, and the earliest that it leads back to. */
+  /** The visit order of each file, and the lowest visit order that is reachable from the file (its low-link). */
   const met = new Map();
   const earliest = new Map();
   const path = [];

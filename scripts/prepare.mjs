@@ -1,4 +1,4 @@
-// Installs the locked dependencies if they are not there or not current, then builds. Needs nothing but Node and npm.
+// Installs the locked dependencies if they are missing or outdated, and then builds. It needs only Node and npm.
 import { spawnSync } from "node:child_process";
 import { existsSync, statSync } from "node:fs";
 import { dirname, join } from "node:path";
@@ -7,7 +7,7 @@ import { fileURLToPath } from "node:url";
 export const root = join(dirname(fileURLToPath(import.meta.url)), "..");
 
 function run(command, args) {
-  // npm_config_* of the calling `npm start` would leak into the inner npm otherwise; `shell` finds npm.cmd on Windows.
+  // On Windows, only a shell finds npm.cmd.
   const result = spawnSync(command, args, { cwd: root, stdio: "inherit", shell: process.platform === "win32" });
   if (result.error) throw result.error;
   if (result.status !== 0) process.exit(result.status ?? 1);

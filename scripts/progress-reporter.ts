@@ -1,12 +1,12 @@
 import type { UserConsoleLog } from "vitest";
 import { DefaultReporter, type TestCase, type TestModule, type TestSpecification } from "vitest/node";
 
-/** A line on a terminal counts the seconds. */
+/** The interval at which the progress line on a terminal is refreshed. */
 const TERMINAL_MS = 1_000;
-/** A log gets a line for each file that ends; when none ends for so long, one for those that run. */
+/** A log gets a line for each finished file. If no file finishes for this long, a line lists the running files. */
 const LOG_MS = 20_000;
 const SLOWEST_COUNT = 10;
-/** Of a test's name, while it runs. */
+/** The progress line shows this many characters of a running test's name. */
 const NAME_CHARACTERS = 50;
 const CLEAR = "\r\u001b[K";
 
@@ -15,11 +15,11 @@ type Summary = Parameters<DefaultReporter["reportSummary"]>;
 const seconds = (ms: number): string => `${(ms / 1_000).toFixed(ms < 10_000 ? 1 : 0)} s`;
 
 /**
- * Says what runs and how far it is: on a terminal in one line that is written again and again, in a log line by line.
- * A failure is printed with its reason at once, and once more at the end, before the slowest files.
+ * Reports progress: on a terminal in one line that is overwritten, and in a log line by line. A failure is printed with
+ * its reason immediately, and again at the end, before the list of the slowest files.
  */
 export default class ProgressReporter extends DefaultReporter {
-  /** The files that run, with the test that began last and since when. */
+  /** The running files, each with its most recently started test and that test's start time. */
   readonly #running = new Map<string, { readonly path: string; test: string; sinceMs: number }>();
   #files = 0;
   #ended = 0;
@@ -60,7 +60,7 @@ export default class ProgressReporter extends DefaultReporter {
   override onTestModuleEnd(module: TestModule): void {
     this.#running.delete(module.id);
     this.#ended += 1;
-    // It could not be loaded, or what its tests share failed.
+    // The file could not be loaded, or one of its shared hooks failed.
     if (module.errors().length > 0) this.#printFailure(module, "", module.errors());
     super.onTestModuleEnd(module);
     if (this.isTTY) this.#show();

@@ -4,14 +4,17 @@ import { fileURLToPath, pathToFileURL } from "node:url";
 import { build } from "rolldown";
 import type { Plugin } from "vitest/config";
 
-/** How sherd names the compiled file that a thread runs. */
+/** Matches the expression with which sherd names the compiled entry point of a thread. */
 const THREAD = /(?<=startThread\()new URL\("([\w-]+)\.js", import\.meta\.url\)/g;
-/** Packages are found from there, and nobody commits it. Each run has files of its own. */
+/**
+ * This directory is inside `node_modules`, so that imports of packages resolve and git ignores it. Each run has its
+ * own.
+ */
 const DIRECTORY = fileURLToPath(new URL(`../node_modules/.cache/threads/${process.pid}`, import.meta.url));
 
 /**
- * Tests run the TypeScript sources, but nothing compiles them for threads that the code under test starts. This does: the
- * file of a thread becomes a module together with all of ours that it imports.
+ * Tests run the TypeScript sources, but vitest does not compile the threads that the code under test starts. This
+ * plugin bundles each thread's entry point with the project's files that it imports.
  */
 export function threadSources(): Plugin {
   const modules = new Map<string, Promise<string>>();

@@ -1,5 +1,5 @@
-// node wasm-record.mjs raft-core|leveldb|lua: notes which sources the shipped module was built from, as sha256, beside it.
-// A unit test compares the notes with the tree: a change of the sources without a rebuild fails without any compiler.
+// node wasm-record.mjs raft-core|leveldb|lua records the SHA-256 of a committed module and of its sources, next to the
+// module. A unit test compares the record with the repository, and so detects a missing rebuild without a compiler.
 import { createHash } from "node:crypto";
 import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
@@ -8,7 +8,7 @@ import { fileURLToPath } from "node:url";
 const packages = join(dirname(fileURLToPath(import.meta.url)), "..", "packages");
 const shipped = join(packages, "server", "wasm");
 
-/** For each module: the files and folders of its package that its bytes depend on. */
+/** The files and folders that each module is built from, relative to its package. */
 const SOURCES = {
   "raft-core": ["Cargo.toml", "Cargo.lock", "src"],
   leveldb: ["build.sh", "source.sh", "patches", "src"],
@@ -29,7 +29,7 @@ function filesOf(folder, name) {
   return names.map((file) => `${name}/${file}`);
 }
 
-/** `{ sources, wasm }`: over the names and contents of everything the build reads, and over the shipped bytes. */
+/** Returns `{ sources, wasm }`: the hash of the names and contents of all source files, and the hash of the module. */
 export function currentRecord(module) {
   const folder = join(packages, module);
   const files = SOURCES[module].flatMap((name) => filesOf(folder, name));

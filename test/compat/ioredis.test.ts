@@ -3,9 +3,7 @@ import { Cluster, Redis } from "ioredis";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { clusterForFile } from "../harness/file-cluster.ts";
 
-/**
- * ioredis as its users have it: no option that the store would need. Retries of its own are on, as they are by default.
- */
+/** ioredis runs with its default options, including its own retries. sherd needs no special option. */
 const cluster = clusterForFile();
 
 function clusterClient(): Cluster {
@@ -87,7 +85,7 @@ describe.each(CLIENTS)("ioredis, %s", (kind, connect) => {
       JSON.stringify(await Promise.all(nodes.map((node) => node.cluster("SLOTS"))));
     const found = new Set<string>();
     let size = 0;
-    // As in Redis Cluster, a walk over all nodes misses a shard that moves from one that is still to come to one that was.
+    // As in Redis Cluster, a scan of all nodes misses a shard that moves to a node that was already scanned.
     for (let before = ""; before !== (await leaders()); ) {
       before = await leaders();
       found.clear();
@@ -125,7 +123,7 @@ describe.each(CLIENTS)("ioredis, %s", (kind, connect) => {
     await publisher.publish("news:more", "last");
     await all;
     const sent = ["news: first", "n?ws* news: first", "n?ws* news:more: last"];
-    // A cluster client publishes at one node or another: what comes from several has no order.
+    // A cluster client publishes through any node, and messages from different nodes are unordered.
     if (kind === "plain") expect(heard).toEqual(sent);
     else expect([...heard].sort()).toEqual([...sent].sort());
     await subscriber.unsubscribe("news");
@@ -153,6 +151,6 @@ test("ioredis: scaleReads finds its way, also where every node leads something",
   );
   onTestFinished(() => client.disconnect());
   await client.set("replicated", "yes");
-  // A replica may be behind by moments.
+  // A follower may lag briefly.
   await expect.poll(() => client.get("replicated")).toBe("yes");
 });

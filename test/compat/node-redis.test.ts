@@ -6,7 +6,7 @@ import lock from "redis-lock";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { clusterForFile } from "../harness/file-cluster.ts";
 
-/** node-redis as its users have it, with both protocols, and two libraries on top of it. */
+/** Tests unmodified node-redis with RESP2 and RESP3, and two libraries that are built on it. */
 const cluster = clusterForFile();
 
 const urlOf = (at: number, port: "respPort" | "clusterPort"): string => {
@@ -16,14 +16,14 @@ const urlOf = (at: number, port: "respPort" | "clusterPort"): string => {
 
 async function plainClient(RESP: 2 | 3, at = 0) {
   const client = createClient({ url: urlOf(at, "respPort"), RESP });
-  // Without a listener the process would end; what matters rejects the call that it belongs to.
+  // Without a listener, an error event would end the process. Relevant errors also reject their calls.
   client.on("error", () => {});
   await client.connect();
   onTestFinished(() => client.destroy());
   return client;
 }
 
-/** What the lock library is made for. */
+/** Creates a client of node-redis 4, which the lock library requires. */
 async function version4Client(at: number) {
   const client = createVersion4Client({ url: urlOf(at, "respPort") });
   client.on("error", () => {});
@@ -113,7 +113,7 @@ test("a rate limiter lets so many through, and no more", async () => {
     points: 5,
     duration: 60,
   });
-  // One after the other: as its name says, it reads and writes in two steps.
+  // The calls are sequential, because this limiter reads and writes in two steps.
   const allowed: boolean[] = [];
   for (let n = 0; n < 8; n += 1) {
     const consumed = await limiter.consume("somebody").catch((refusal: { msBeforeNext: number }) => refusal);

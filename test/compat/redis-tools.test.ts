@@ -6,7 +6,7 @@ import { run } from "../harness/external-programs.ts";
 const cli = await run("redis-cli", ["--version"]);
 if (cli.code !== 0) console.warn("SKIPPED: redis-cli and redis-benchmark are not installed (apt package redis-tools)");
 
-/** What operators type. The same cluster for all: every test uses keys of its own. */
+/** Tests the command-line tools that operators use. The tests share one cluster, and each uses its own keys. */
 describe.skipIf(cli.code !== 0)("redis-cli and redis-benchmark", () => {
   let respPort: string;
   let clusterPort: string;

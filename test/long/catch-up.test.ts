@@ -12,8 +12,8 @@ test("a node away while the others compacted comes back by snapshot while writes
   const connections = cluster.connect();
   await cluster.kill("node-3");
 
-  // More than the others may keep of their logs for a node that is away: the same few keys again and again, so that
-  // the snapshot itself stays small.
+  // Write more than the other nodes retain in their logs for a node that is down. Overwriting a few keys keeps the
+  // snapshot small.
   const value = new Uint8Array(4 * MIB);
   expect(value.length).toBeLessThan(VALUE_BYTES_MAX);
   const keys = keysOfShards(cluster.file, 2);
@@ -39,7 +39,7 @@ test("a node away while the others compacted comes back by snapshot while writes
   await load.acknowledge(200);
   await load.stop();
 
-  // What it took over must be enough to serve from: with the others gone in turn, it is part of every majority.
+  // The installed snapshot must be complete. Stopping each other node in turn makes this node part of every quorum.
   for (const away of ["node-1", "node-2"]) {
     await cluster.kill(away);
     const through = cluster.connect();

@@ -1,4 +1,4 @@
-/** The client library's promise: a write takes effect once, whatever becomes of the nodes meanwhile. */
+/** Tests the client library's guarantee that a write takes effect once, even while nodes are killed. */
 import { connect } from "@sherd/client";
 import { expect, onTestFinished, test } from "vitest";
 import { TestCluster } from "../harness/cluster.ts";
@@ -6,13 +6,13 @@ import { keysOfShards } from "../harness/load.ts";
 
 const KILLS = 4;
 const WORKERS = 64;
-/** Between two kills. */
+/** The number of increments between two kills. */
 const INCREMENTS = 500;
 
 test("4 times kill -9 under increments and compareAndSet: no error, every count is exact, every scan complete", async () => {
   const cluster = await TestCluster.start();
   const addresses = cluster.file.nodes.map(({ host, clusterPort }) => `${host}:${clusterPort}`);
-  // Longer than a majority can be away while a killed node starts on a busy machine.
+  // The timeout exceeds the time for which a quorum can be missing while a killed node restarts on a busy host.
   const client = await connect({ addresses, timeoutMs: 120_000 });
   onTestFinished(() => client.destroy());
   const keys = keysOfShards(cluster.file, 4).map(({ key }) => key);

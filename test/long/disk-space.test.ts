@@ -9,9 +9,9 @@ import { eventually } from "../harness/wait.ts";
 
 const KIB = 1024;
 const MIB = 1024 * KIB;
-/** Enough for several segments of the log, and for tables in more than one level. */
+/** Enough data for several WAL segments, and for SSTables in more than one LSM level. */
 const DATA_BYTES = Number(process.env["SHERD_TEST_DATA_MIB"] ?? 320) * MIB;
-/** Two segments of the log, the engine's own log, and the small files. */
+/** An empty node keeps two WAL segments, the engine's own WAL, and some small files. */
 const EMPTY_BYTES_MAX = 2 * LOG_SEGMENT_BYTES + 20 * MIB;
 /** The manual says "about two minutes". */
 const RECLAIM_MS_MAX = 150_000;

@@ -4,13 +4,15 @@ import { TestCluster } from "../harness/cluster.ts";
 import { keysOfShards } from "../harness/load.ts";
 
 const VALUE_BYTES = 2 * 1024 * 1024;
-/** More than a link, and all that may wait for it, hold. Each must arrive within REQUEST_MS_MAX. */
+/**
+ * The replies to this many reads exceed the buffers of a link and its queue. Each must arrive within REQUEST_MS_MAX.
+ */
 const READS = 90;
 
 test("values of hundreds of megabytes, asked for at once through a node that does not lead, all arrive", async () => {
   const cluster = await TestCluster.start({ shards: 3 });
-  // That Raft's messages do not wait behind values is shown in core/node/answers-out.test.ts: here a leader may change,
-  // for balance or because the machine stands still, and the reads must find the next one.
+  // A unit test checks that Raft messages are not queued after large replies. Here the leader may change, because of
+  // rebalancing or a stalled host, and the reads must then find the new leader.
   const leader = (await cluster.leaders()).get(1) as string;
   const through = cluster.file.nodes.find(({ name }) => name !== leader) as (typeof cluster.file.nodes)[number];
   const { key } = keysOfShards(cluster.file, 1).find(({ shard }) => shard === 1) as { key: string };

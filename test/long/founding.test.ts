@@ -16,7 +16,7 @@ test("of five new nodes four begin without the fifth, which joins them later, bu
   const first = new Load(cluster, 1, 20);
   first.start();
   await first.everyShardWrites(SHARDS);
-  // Of the newest level, which is in force without it.
+  // HSET needs a format level above 1. The newest level is in effect even without the missing node.
   expect(await cluster.connect().call(new TextEncoder().encode("hash"), ["HSET", "hash", "field", "value"])).toBe(1);
   await cluster.start(late);
   await waitUntilHealthy(cluster);
@@ -25,7 +25,7 @@ test("of five new nodes four begin without the fifth, which joins them later, bu
   await first.verify(cluster.connect());
   expect(first.violations).toEqual([]);
 
-  // Somebody begins anew, and forgets one machine.
+  // The operator bootstraps the cluster again, but forgets to wipe one node.
   await cluster.killAll();
   for (const name of others) rmSync(cluster.dataOf(name), { recursive: true });
   await startOthers();
@@ -50,7 +50,7 @@ test("a cluster file that says that the cluster has begun founds nothing", async
   for (const name of cluster.names) rmSync(cluster.dataOf(name), { recursive: true });
   cluster.writeFile({ ...cluster.file, begun: true });
   const begun = cluster.names.map((name) => cluster.spawn(name));
-  // Another start may find the cluster.
+  // The exit code is 1, because a restart may find the cluster.
   expect((await Promise.all(begun.map(({ exited: ended }) => ended))).map(({ code }) => code)).toEqual([1, 1, 1]);
   expect(cluster.output("node-1")).toMatch(/SHERD_UNREACHABLE: .*could admit node-1/);
 }, 300_000);

@@ -1,4 +1,4 @@
-/** What docs/use/frameworks.md says works, with its own settings. */
+/** Runs the frameworks with the settings that docs/use/frameworks.md gives. */
 import { copyFileSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";

@@ -12,7 +12,7 @@ import { eventually } from "../harness/wait.ts";
 const MIB = 1024 * 1024;
 const bytes = (text: string): Uint8Array => new TextEncoder().encode(text);
 
-/** A small file system of its own, or why there cannot be one. */
+/** Mounts a small file system, or returns the reason why that is impossible. */
 function mountTmpfs(sizeBytes: number): { path: string } | { reason: string } {
   const path = mkdtempSync(join(tmpdir(), "sherd-disk-"));
   const mounted = spawnSync("mount", ["-t", "tmpfs", "-o", `size=${sizeBytes}`, "tmpfs", path], { encoding: "utf8" });
@@ -28,7 +28,7 @@ function mountTmpfs(sizeBytes: number): { path: string } | { reason: string } {
 }
 
 test("a nearly full disk refuses what adds data, takes deletes, and serves again when there is room", async (context) => {
-  // Room for a few segments of the log, the reserve, and a little.
+  // The disk has space for the reserve and a few WAL segments.
   const disk = mountTmpfs(DISK_RESERVE_BYTES + 6 * LOG_SEGMENT_BYTES);
   if ("reason" in disk) {
     console.warn(`full disk: not tested, a tmpfs cannot be mounted here (${disk.reason})`);
@@ -43,7 +43,7 @@ test("a nearly full disk refuses what adds data, takes deletes, and serves again
   const filler = join(disk.path, "filler");
   let chunks = 0;
   const refused = await eventually("a write to be refused", 60_000, async () => {
-    // One megabyte at a time, up to where the node draws its line.
+    // Fill the disk one megabyte at a time, until the node rejects writes.
     writeFileSync(filler, new Uint8Array(MIB), { flag: "a" });
     chunks += 1;
     const reply = await connections.call(bytes("during"), ["SET", "during", `${chunks}`]);

@@ -1,4 +1,4 @@
-/** sherd as whoever installs it gets it: all of it in one package. */
+/** Installs sherd from its tarball as a user does, and checks that the one package contains everything. */
 
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
@@ -11,7 +11,7 @@ const root = fileURLToPath(new URL("../..", import.meta.url));
 
 test("from a tarball, no package's scripts are needed", TIMEOUT, async ({ skip }) => {
   const directory = newDirectory();
-  // Without `prepare`, which would build what is built.
+  // Skip the `prepare` script, because the package is already built.
   const pack = ["pack", "--silent", "--ignore-scripts", "--pack-destination", directory];
   const packed = await run("npm", pack, { cwd: root });
   expect(packed).toMatchObject({ code: 0 });

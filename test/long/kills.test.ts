@@ -1,4 +1,4 @@
-/** What test/e2e shows with a few kills, with many. */
+/** Repeats the failover scenarios of test/e2e with many more kills. */
 import { test } from "vitest";
 import { countOnce } from "../harness/exactly-once.ts";
 import { failOver } from "../harness/failover.ts";

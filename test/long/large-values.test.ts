@@ -7,9 +7,9 @@ import type { Forwarders } from "../harness/forwarders.ts";
 
 const CACHE_MIB = 8;
 const MIB = 1 << 20;
-/** More than a command may look at, and than the cache holds with that. */
+/** This many values exceed what one command may read plus the size of the cache. */
 const COUNT = 100;
-/** What the cache holds, a command's values, and what two reads of the engine may bring before their lengths are known. */
+/** The memory limit: the cache, one command's values, and two engine reads of values whose lengths are unknown. */
 const BYTES_MAX = (CACHE_MIB + 16) * MIB + COMMAND_VALUES_BYTES_MAX;
 const KEYS = Array.from({ length: COUNT }, (_, n) => `{large}${n}`);
 
@@ -32,13 +32,13 @@ test("commands over 100 values of 1 MiB that are not in memory hold a bounded pa
     const keys = KEYS.slice(from, from + 10);
     expect(await Promise.all(keys.map((key) => writer.call(["SET", key, value])))).toEqual(keys.map(() => "OK"));
   }
-  // A node that has just started has nothing in memory, and its figures begin anew.
+  // A restart empties the node's cache and resets its statistics.
   await cluster.terminate("node-1");
   await cluster.startAll();
 
   const node = cluster.forwarders();
   expect(await node.call(["EXISTS", ...KEYS])).toBe(COUNT);
-  // For that no value is needed.
+  // The commands so far needed no values.
   expect((await numbers(node))["store_cache_bytes_peak"]).toBeLessThan(MIB);
   expect(await refusal(node.call(["MGET", ...KEYS]))).toMatch(/ask for fewer keys at a time|SHERD_VALUES_TOO_LARGE/);
 

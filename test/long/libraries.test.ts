@@ -1,6 +1,6 @@
 /**
- * Libraries made for Redis, unchanged, each with its documented main job: on the port that forwards and a store of one shard; there with
- * several shards, and hash tags in their settings; and with a client for Redis Cluster, where they take one, on the port for these.
+ * Runs the main documented use of unmodified Redis libraries in three setups: on the RESP port with one shard, on the
+ * RESP port with several shards and hash tags, and on the cluster port for libraries that accept a cluster client.
  */
 import { copyFileSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -32,7 +32,7 @@ function directory(): string {
 interface Place {
   readonly host: string;
   readonly port: string;
-  /** For cluster clients. */
+  /** The port for cluster clients. */
   readonly clusterPort: string;
 }
 
@@ -43,7 +43,7 @@ async function place(shards: number): Promise<Place> {
   return { host: node.host, port: `${node.respPort}`, clusterPort: `${node.clusterPort}` };
 }
 
-/** Limits are used up, and locks may be held for a while. */
+/** Deletes the keys of earlier runs, whose rate limits are exhausted and whose locks may still be held. */
 async function empty({ host, port }: Place): Promise<void> {
   const connection = await RespConnection.open({ host, port: Number(port) });
   expect(await connection.call(["FLUSHALL"])).toBe("OK");
@@ -51,10 +51,10 @@ async function empty({ host, port }: Place): Promise<void> {
 }
 
 const SHARDS = 3;
-/** The programs use hash tags then. */
+/** With this environment variable, the programs use hash tags. */
 const BRACES = { BRACES: "1" } as const;
 
-/** Each job says how it went. */
+/** Checks that each job has printed a line that reports success. */
 function expectAllOk(ended: Run, jobs: number): void {
   const lines = ended.output.split("\n").filter((line) => line.startsWith("ok: "));
   expect({ code: ended.code, ok: lines.length }, ended.output).toEqual({ code: 0, ok: jobs });
@@ -78,11 +78,11 @@ test("Node: locks, rate limits, caches, sessions, messages and queues", TIMEOUT,
 interface Program {
   readonly name: string;
   readonly jobs: number;
-  /** Of those, what works with several shards. */
+  /** The number of those jobs that work with several shards. */
   readonly tagged: number;
 }
 
-/** `clusterJobs`: of cluster.py, with the same packages. */
+/** `clusterJobs` refers to the jobs of cluster.py, which runs with the same packages. */
 async function runPython(
   requirements: string,
   { name, jobs, tagged }: Program,

@@ -1,4 +1,4 @@
-/** Machines, which here are addresses of this one, each with a daemon that keeps its nodes. */
+/** Tests clusters on host agents. Loopback addresses stand in for the hosts. */
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -60,7 +60,7 @@ class Machines {
     await this.#daemons[at]?.signal("SIGKILL");
   }
 
-  /** The machine is gone for ever, with all that it had. */
+  /** Simulates the permanent loss of a host with all its data. */
   async lose(at: number): Promise<void> {
     const { pid } = await this.node(at);
     await this.killDaemon(at);
@@ -76,7 +76,7 @@ class Machines {
     return join(this.#directory, `machine-${at + 1}`);
   }
 
-  /** Runs a verb on all machines, which must succeed. */
+  /** Runs a subcommand of `sherd machine` on all hosts. The subcommand must succeed. */
   async ask(verb: string, ...args: readonly string[]): Promise<string> {
     const { code, output } = await sherd("machine", verb, ...args, "--machines", this.addresses());
     expect({ verb, code, output }).toMatchObject({ code: 0 });
@@ -92,7 +92,7 @@ class Machines {
   }
 
   async #dispose(): Promise<void> {
-    // Only a daemon can end the nodes of one that was killed.
+    // The nodes of a killed agent can only be stopped by a new agent.
     const missing = this.#hosts.map((_, at) => at).filter((at) => this.#daemons[at]?.running !== true);
     await Promise.all(missing.map((at) => this.startDaemon(at)));
     await this.ask("shutdown");
@@ -101,7 +101,7 @@ class Machines {
   }
 }
 
-/** Makes a cluster on the first three machines, and writes to it until the test ends. */
+/** Creates a cluster on the first three hosts, and writes to it until the test ends. */
 async function loaded(
   machines: Machines,
 ): Promise<{ load: Load; file: ClusterFile; create(): Promise<void>; end(): Promise<void> }> {
@@ -133,7 +133,7 @@ test("a cluster over three machines serves while daemons, nodes and a whole mach
   const machines = await Machines.start(3);
   const { load, end } = await loaded(machines);
 
-  // The daemon is not needed for serving, and the next one has the same process.
+  // A node serves without its agent, and the next agent adopts the same process.
   const before = await machines.node(0);
   await machines.killDaemon(0);
   await load.everyShardWrites(SHARDS);

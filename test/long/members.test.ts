@@ -9,9 +9,9 @@ import { REPLICAS, runClusterCommand, SETTLE_MS, waitUntilHealthy } from "../har
 import { MetaLeaderKiller } from "../harness/meta-leader-killer.ts";
 import { eventually } from "../harness/wait.ts";
 
-/** Twelve starts of nodes and some thirty moves of replicas, one after the other. */
+/** The test starts nodes twelve times and moves about thirty replicas, one after another. */
 const TEST_MS_MAX = 1_800_000;
-/** A few hundred commands a second are load enough. */
+/** This pause limits the load to a few hundred commands per second, which is enough. */
 const PAUSE_MS = 20;
 
 test(
@@ -22,7 +22,7 @@ test(
     load.start();
     const others = new ClusterPortClients(cluster);
     await load.acknowledge(200);
-    // Under its hands, and before it could notice.
+    // Move the directory away while the node runs, and kill the node before it notices.
     renameSync(cluster.dataOf("node-2"), `${cluster.dataOf("node-2")}.lost`);
     await cluster.kill("node-2");
     await runClusterCommand(cluster, "replace", "node-2");
@@ -32,15 +32,15 @@ test(
     await others.stop();
     expect(others.writes).toBeGreaterThan(0);
     expect(others.errors).toEqual([]);
-    // It tells of every connection that was lost with a write on it.
+    // The load reports every connection that broke with a write in flight.
     expect([...load.errors.keys()].filter((kind) => kind !== "SHERD_CLIENT_LOST")).toEqual([]);
-    // Now the new one is part of every majority.
+    // With node-1 down, the new node is part of every quorum.
     await cluster.kill("node-1");
     await load.acknowledge(200);
     await load.stop();
     await load.verify(cluster.connect());
     expect(load.violations).toEqual([]);
-    // All of it is durable: the cluster comes back as it is now.
+    // The new membership is durable, so the cluster restarts with it.
     await cluster.kill("node-2");
     await cluster.kill("node-3");
     await cluster.startAll();
@@ -57,7 +57,7 @@ test(
     const load = new Load(cluster, 1, PAUSE_MS);
     load.start();
     await load.acknowledge(200);
-    /** All replicas run, and the node has some, or none. */
+    /** Waits until all replicas run and the node has some replicas, or none. */
     const settled = (name: string, has: "some" | "none"): Promise<true> =>
       eventually(`${name} to have ${has}`, SETTLE_MS, async () => {
         const { groups, nodes } = await cluster.status();
@@ -145,7 +145,8 @@ test(
     expect(load.violations).toEqual([]);
     expect([...load.errors.keys()]).toEqual([]);
     for (const name of first) rmSync(cluster.dataOf(name), { recursive: true });
-    // The old machines with empty disks, and a file that names the others: they found nothing, and are not let in by themselves.
+    // The old hosts start with empty disks and a file that names the other nodes. They neither bootstrap nor are
+    // admitted automatically.
     const end = async (processes: readonly SherdProcess[], exitCode: number): Promise<void> => {
       const codes = (await Promise.all(processes.map(({ exited: ended }) => ended))).map(({ code }) => code);
       expect(codes).toEqual(processes.map(() => exitCode));
@@ -155,7 +156,8 @@ test(
       3,
     );
     expect(cluster.output(first[0] as string)).toMatch(/SHERD_DATA_EMPTIED: .*was removed/);
-    // With the file that the cluster began with they see nobody but each other, and find beside their directories that it lives on.
+    // With the original cluster file they reach only each other. The markers next to their directories prevent a second
+    // bootstrap.
     const old = join(cluster.directory, "old.json");
     writeFileSync(old, JSON.stringify({ ...cluster.file, nodes: cluster.file.nodes.slice(0, first.length) }));
     const beginAnew = (): SherdProcess[] => {
@@ -166,13 +168,13 @@ test(
     expect(cluster.output(first[0] as string)).toMatch(
       /SHERD_UNREACHABLE: .*cannot bootstrap a cluster: .*membership has changed/,
     );
-    // On new disks they take themselves for a new cluster.
+    // On new disks, without the markers, they bootstrap a second cluster.
     const marks = readdirSync(cluster.data).filter((name) => name.startsWith("changed-"));
     expect(marks).toHaveLength(1);
     for (const mark of marks) rmSync(join(cluster.data, mark));
     const anew = beginAnew();
     await Promise.all(anew.map(({ ready }) => ready));
-    // Nobody of the cluster is drawn into it; the first who looks at their addresses ends it.
+    // No member of the real cluster joins the second one, which exits as soon as a member contacts its addresses.
     await cluster.kill("new-1");
     await cluster.start("new-1");
     await end(anew, 3);

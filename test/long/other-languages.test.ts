@@ -9,8 +9,8 @@ import { goMissing, NO_MODULES, NO_PYPI, pythonMissing, type Run, run } from "..
 import { eventually } from "../harness/wait.ts";
 
 /**
- * The programs in test/compat are written for redis-py and go-redis as for any Redis, those in examples for gRPC. All run against
- * three nodes.
+ * Runs programs in other languages against three nodes. Those in test/compat use redis-py and go-redis as with any
+ * Redis, and those in examples use gRPC.
  */
 const here = (path: string): string => fileURLToPath(new URL(path, import.meta.url));
 const TIMEOUT = { timeout: 480_000 };
@@ -78,7 +78,7 @@ test("examples/python: gRPC, with stubs made here, while nodes are killed", TIME
 test("examples/go: gRPC, with stubs made here, while nodes are killed", TIMEOUT, async ({ skip }) => {
   const why = (await goMissing()) ?? (await pythonMissing());
   if (why !== undefined) skip(`not run: there is no ${why}`);
-  // For its compiler of .proto files.
+  // The Python environment provides the compiler for .proto files.
   const { made, python } = await pythonStubs();
   if (made.code !== 0 && NO_PYPI.test(made.output)) skip("not run: grpcio-tools cannot be had from PyPI here");
   expect(made, made.output).toMatchObject({ code: 0 });
@@ -100,7 +100,7 @@ async function pythonStubs(): Promise<{ made: Run; python: string; stubs: string
   return { made, python: join(stubs, ".venv", "bin", "python"), stubs };
 }
 
-/** Runs an example, which counts to 1,000, and kills two nodes after each other meanwhile. */
+/** Runs an example that counts to 1,000, and meanwhile kills two nodes, one after the other. */
 async function tour(language: string, start: (addresses: readonly string[]) => Promise<Run>): Promise<string> {
   const cluster = await TestCluster.start();
   const addresses = cluster.names.map((name) => `127.0.0.1:${cluster.node(name).grpcPort}`);

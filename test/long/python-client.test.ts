@@ -46,7 +46,7 @@ test("the Python client, on a node that is killed and started again", { timeout:
   expect(again.output).not.toContain("skipped");
 });
 
-/** What `--log-requests` wrote, without what every line has. */
+/** Returns the lines that `--log-requests` wrote, without the fields that all log lines have. */
 function callsIn(log: string): object[] {
   return log
     .split("\n")

@@ -10,7 +10,7 @@ const SETTLE_MS = 240_000;
 const SHARDS = 3;
 const bytes = (text: string): Uint8Array => new TextEncoder().encode(text);
 
-/** Flips a bit of the value in every table of the engine that has it. */
+/** Flips a bit of the value in every SSTable that contains it. */
 function damage(store: string, value: Buffer): number {
   const tables = readdirSync(store).filter((name) => name.endsWith(".ldb"));
   return tables.filter((name) => {
@@ -26,20 +26,20 @@ function damage(store: string, value: Buffer): number {
 test("rows damaged on one node's disk come back from the others without a person, while clients go on", async () => {
   const cluster = await TestCluster.start({ shards: SHARDS });
   const load = new Load(cluster);
-  // The load has the first four of each shard.
+  // The load uses the first four keys of each shard.
   const keys = keysOfShards(cluster.file, 5).filter((_, at) => at % 5 === 4);
   const value = randomBytes(2_048);
   const connections = cluster.connect();
   for (const { key } of keys) expect(await connections.call(bytes(key), ["SET", key, value])).toBe("OK");
   load.start();
-  // A start turns what the store had in its log into a table.
+  // A restart converts the engine's WAL into an SSTable.
   for (let round = 0; round < 2; round += 1) {
     await cluster.terminate("node-2");
     if (round === 0) await cluster.start("node-2");
   }
   expect(damage(join(cluster.dataOf("node-2"), "store"), value)).toBeGreaterThan(0);
   await cluster.start("node-2");
-  // Every replica has to look at the rows for this.
+  // APPEND makes every replica read the rows.
   for (const { key } of keys) expect(await connections.call(bytes(key), ["APPEND", key, "+"])).toBe(value.length + 1);
 
   const said = (words: string): number => cluster.log("node-2").split(`"${words}"`).length - 1;
@@ -54,14 +54,14 @@ test("rows damaged on one node's disk come back from the others without a person
         replicas.length === 3 &&
         replicas.every(({ lag, stopped, damaged }) => lag !== undefined && !stopped && !damaged),
     );
-    // A new replica that does not vote yet would be of no use when another node fails.
+    // Wait until the new replica is a voter, because a learner does not count toward the quorum.
     const ready = nodes.every(({ state }) => state === "ready");
     return sound && ready && said("replica created") >= said("replica damaged: it votes and does not serve")
       ? true
       : undefined;
   });
   await load.acknowledge(200);
-  // Now node-2 is part of every majority, and may lead.
+  // With node-1 down, node-2 is part of every quorum and may become the leader.
   await cluster.kill("node-1");
   await load.acknowledge(200);
   await load.stop();

@@ -34,7 +34,8 @@ test("a cluster of the first release that has lost a disk is upgraded, and then 
     await load.everyShardWrites(SHARDS);
   }
   const port = `${cluster.node("node-1").httpPort}`;
-  // Versions that know no changes of members could come back until then.
+  // Replacing is refused until the upgrade is finished, because a version without membership changes could still
+  // return.
   const { code, output } = await sherd("cluster", "replace", "node-2", "--http-port", port);
   expect({ code, output }).toMatchObject({
     code: 1,
@@ -48,7 +49,7 @@ test("a cluster of the first release that has lost a disk is upgraded, and then 
   await load.everyShardWrites(SHARDS);
   expect(new Map(load.errors)).toEqual(told);
 
-  // Now the new one is part of every majority.
+  // With node-1 down, the new node is part of every quorum.
   await cluster.kill("node-1");
   await load.everyShardWrites(SHARDS);
   await cluster.start("node-1");

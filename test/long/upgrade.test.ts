@@ -9,11 +9,11 @@ import { historyHasRelease, type Release, releasedSherd } from "../harness/relea
 import { Rows } from "../harness/rows.ts";
 import { eventually } from "../harness/wait.ts";
 
-/** Increments, each told exactly once, between two steps. */
+/** The number of exactly-once increments between two steps. */
 const BETWEEN = 300;
 const SHARDS = [1, 2, 3];
 
-/** Three nodes of the release, and what clients do with them all the while. */
+/** Three nodes that start on an old release, and the clients that use them throughout the upgrade. */
 class Upgrade {
   readonly cluster: TestCluster;
   readonly load: Load;
@@ -47,14 +47,14 @@ class Upgrade {
     else this.#old.delete(name);
   }
 
-  /** Ends the node, and goes on with the other version on its directory when that is ready. */
+  /** Stops the node, restarts it on the same directory with the given version, and waits until it is ready. */
   async restart(name: string, version: "old" | "new", signal: "SIGTERM" | "SIGKILL" = "SIGTERM"): Promise<void> {
     await this.counters.through(this.cluster.names.find((other) => other !== name && this.cluster.isRunning(other))!);
     await this.cluster.process(name).signal(signal);
     this.choose(name, version);
     await this.cluster.start(name);
     await this.serves();
-    // The release is ready before it has caught up.
+    // An old release reports that it is ready before it has caught up.
     await eventually(`the rows at ${name}`, 60_000, async () => {
       expect(await this.rows.differences(name)).toEqual([]);
       return true;
@@ -66,7 +66,7 @@ class Upgrade {
     await Promise.all([this.counters.more(BETWEEN), this.load.everyShardWrites(SHARDS)]);
   }
 
-  /** `sherd cluster upgrade`, of the new version. */
+  /** Runs `sherd cluster upgrade` with the new version. */
   ask(...args: string[]): Promise<{ code: number | null; output: string }> {
     return sherd("cluster", "upgrade", "--http-port", `${this.cluster.node("node-1").httpPort}`, ...args);
   }
@@ -101,7 +101,7 @@ test.for(RELEASES)(
       output: expect.stringMatching(/node-2 runs an older version/),
     });
     await upgrade.restart("node-2", "new");
-    // The way back, from directories that the new version has written to.
+    // Roll back, on directories to which the new version has written.
     await upgrade.restart("node-1", "old");
     await upgrade.restart("node-2", "old", "SIGKILL");
     await upgrade.restart("node-1", "new", "SIGKILL");
@@ -120,13 +120,14 @@ test.for(RELEASES)(
     });
     await upgrade.serves();
 
-    // Who comes back with the old version after all is told what to do, and harms nobody; with the new one it serves again.
+    // A node that returns with the old version exits with advice and does no harm. With the new version it serves
+    // again.
     upgrade.choose("node-3", "old");
     expect((await cluster.spawn("node-3").exited).code).toBe(3);
     expect(cluster.output("node-3")).toMatch(tooOld);
     await upgrade.restart("node-3", "new");
 
-    // The old version refuses a directory, and leaves it as it is.
+    // The old version refuses an upgraded directory and leaves it unchanged.
     const identities = cluster.names.map((name) => join(cluster.dataOf(name), "identity.json"));
     for (const identity of identities) expect(JSON.parse(readFileSync(identity, "utf8"))).toMatchObject({ format: 3 });
     await upgrade.counters.through("node-2");

@@ -1,4 +1,4 @@
-// What applications do with go-redis, unchanged: against a cluster port and a forwarding port of a running cluster.
+// Tests typical uses of unmodified go-redis against a cluster port and a RESP port of a running cluster.
 //
 // Usage: go run . HOST:CLUSTER_PORT HOST:RESP_PORT HOST:OTHER_RESP_PORT
 package main

@@ -1,4 +1,4 @@
-// node cluster.mjs HOST PORT [NAME...]: the documented main job of libraries that can use Redis Cluster, with a cluster client.
+// node cluster.mjs HOST PORT [NAME...] runs the main documented use of each library that accepts a cluster client.
 import KeyvRedis, { createCluster as createKeyvCluster } from "@keyv/redis";
 import { createAdapter, createShardedAdapter } from "@socket.io/redis-adapter";
 import { createAdapter as createStreamsAdapter } from "@socket.io/redis-streams-adapter";

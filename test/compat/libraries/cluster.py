@@ -1,4 +1,4 @@
-"""cluster.py HOST PORT: the documented main job of libraries that can use Redis Cluster, with a cluster client."""
+"""cluster.py HOST PORT runs the main documented use of each library that accepts a cluster client."""
 
 import asyncio
 import os

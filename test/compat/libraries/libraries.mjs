@@ -1,5 +1,5 @@
-// node libraries.mjs HOST PORT [NAME...]: the documented main job of libraries, unchanged, with keys and databases as with any Redis; with
-// BRACES=1 in the environment, with the settings that keep their keys together in a store of several shards.
+// node libraries.mjs HOST PORT [NAME...] runs the main documented use of each library, configured as for any Redis.
+// With BRACES=1 in the environment, the libraries use hash tags, which keep their keys in one shard.
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import KeyvRedis from "@keyv/redis";
@@ -35,7 +35,7 @@ import {
 const [, , host, port, ...names] = process.argv;
 const place = { host, port: Number(port) };
 
-/** An option, such as a prefix, with a hash tag; none where it is not needed. */
+/** Returns an option, such as a prefix, with a hash tag. Returns no option if hash tags are not needed. */
 const tagged = (option, name) => (process.env.BRACES === "1" ? { [option]: `{${name}}` } : {});
 const ioredis = () => new Redis(place);
 const nodeRedis = () => createClient({ socket: place }).connect();
@@ -65,7 +65,7 @@ const JOBS = {
   },
   "@fastify/rate-limit": () => useFastifyLimit(ioredis()),
   async "connect-redis"() {
-    // Its keys need no hash tag, and have a database of their own.
+    // The sessions have their own database.
     const client = await createClient({ url: `redis://${host}:${port}/1` }).connect();
     await useSessions(new SessionStore({ client, ...tagged("prefix", "sessions") }), async () =>
       assert.equal(await client.dbSize(), 2),
@@ -75,7 +75,8 @@ const JOBS = {
     const store = new KeyvRedis(`redis://${host}:${port}/2`);
     await useCache(new Keyv(store, { namespace: "cache", ...tagged("namespace", "cache"), throwOnErrors: true }));
   },
-  // The adapter by a stream publishes on the same channels, in another form, unless one of them has its own.
+  // The classic adapter needs its own key, because the streams adapter publishes another format on the default
+  // channels.
   "Socket.IO": () => useRooms(() => createAdapter(ioredis(), ioredis(), { key: "classic" })),
   "Socket.IO, sharded": () => useRooms(async () => createShardedAdapter(await nodeRedis(), await nodeRedis())),
   "Socket.IO, by a stream": () => useRooms(async () => createStreamsAdapter(await nodeRedis())),
@@ -93,7 +94,7 @@ const JOBS = {
   },
   "node-resque": () => useResque(() => ({ pkg: "ioredis", ...place, database: 0, ...tagged("namespace", "resque") })),
   async "redis-om"() {
-    // What it does without the modules for JSON and search.
+    // Uses only the features that need neither the JSON module nor the search module.
     const schema = new Schema(
       "album",
       { title: { type: "string" }, year: { type: "number" } },

@@ -1,4 +1,4 @@
-// libraries HOST:PORT [cluster]: the documented main job of libraries, unchanged; with the client for Redis Cluster if asked.
+// libraries HOST:PORT [cluster] runs the main documented use of each library, optionally with a cluster client.
 package main
 
 import (

@@ -1,4 +1,4 @@
-"""more.py HOST PORT: as libraries.py, for those that need older versions of redis-py; BRACES as for queues.py."""
+"""more.py HOST PORT is like libraries.py, for libraries that need an older redis-py. See queues.py for BRACES."""
 
 import asyncio
 import os
@@ -35,7 +35,7 @@ async def arq():
 
 
 async def use_layer(layer):
-    """A message to a channel, and one to a group that somebody has left."""
+    """Sends one message to a channel, and one to a group that a member has left."""
     one, other = await layer.new_channel(), await layer.new_channel()
     await layer.send(one, {"type": "direct"})
     assert await asyncio.wait_for(layer.receive(one), 60) == {"type": "direct"}
@@ -66,7 +66,7 @@ async def channels_pubsub():
 
 
 async def redis_om():
-    """What it does without the modules for JSON and search."""
+    """Uses only the features that need neither the JSON module nor the search module."""
 
     class Album(HashModel, index=True):
         title: str
@@ -91,12 +91,12 @@ async def redis_om():
 
 
 failed = 0
-# Names of arq's keys are its own.
+# arq's key names cannot be given a hash tag.
 for job in (channels_core, channels_pubsub, redis_om) + (() if BRACES else (arq,)):
     try:
         asyncio.run(job())
         print(f"ok: {job.__name__}")
-    except Exception:  # Each is judged by itself.
+    except Exception:  # A failed job must not stop the others.
         failed += 1
         print(f"FAILED: {job.__name__}: {traceback.format_exc()}")
 sys.exit(failed)

@@ -10,7 +10,7 @@ import (
 	"github.com/redis/go-redis/v9"
 )
 
-// Tasks are done, one of them later and one at the second try, and keep their results.
+// Runs tasks, including a delayed one and one that needs a retry, and checks their stored results.
 func queue(client redis.UniversalClient) error {
 	var place asynq.RedisConnOpt
 	switch known := client.(type) {

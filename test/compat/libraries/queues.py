@@ -111,12 +111,12 @@ def taskiq():
 
 
 failed = 0
-# Names of RQ's keys are its own.
+# RQ's key names cannot be given a hash tag.
 for job in (celery, huey, dramatiq_broker, dramatiq_limiters, taskiq) + (() if BRACES else (rq,)):
     try:
         job()
         print(f"ok: {job.__name__}")
-    except Exception:  # Each is judged by itself.
+    except Exception:  # A failed job must not stop the others.
         failed += 1
         print(f"FAILED: {job.__name__}: {traceback.format_exc()}")
 sys.stdout.flush()

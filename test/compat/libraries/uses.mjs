@@ -1,4 +1,4 @@
-// What applications do with these libraries, whatever client they were given: for libraries.mjs and cluster.mjs.
+// Typical uses of the libraries, independent of the Redis client. libraries.mjs and cluster.mjs share them.
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { createServer } from "node:http";
@@ -20,7 +20,7 @@ import Redlock5 from "redlock5";
 import { Server } from "socket.io";
 import { io } from "socket.io-client";
 
-/** Holders that each add one to a number by reading and writing it: without a lock some would be lost. */
+/** Runs concurrent read-modify-write increments. Without a working lock, some increments would be lost. */
 export async function countUnder(locked) {
   let count = 0;
   const add = async () => {
@@ -32,14 +32,14 @@ export async function countUnder(locked) {
   assert.equal(count, 5);
 }
 
-/** The answers' codes to so many requests in a row. */
+/** Sends `times` requests one after another, and returns their status codes. */
 async function ask(address, times) {
   const codes = [];
   for (let n = 0; n < times; n += 1) codes.push((await fetch(address)).status);
   return codes;
 }
 
-/** What is sent before a subscription begins is lost, so it is sent until it was heard. */
+/** Repeats a message until it is received, because messages sent before a subscription starts are lost. */
 async function repeat(send, heard) {
   const sending = setInterval(() => send(), 50);
   await heard;
@@ -60,7 +60,7 @@ export async function useRedlock4(connect) {
   await held.unlock();
 }
 
-/** `names`: are locked together. */
+/** `names` are the resources that are locked together. */
 export async function useRedlock5(connect, names) {
   const locks = new Redlock5([connect()], { retryCount: 100, retryDelay: 20 });
   await countUnder((work) =>
@@ -109,7 +109,7 @@ export async function useFastifyLimit(redis) {
   assert.deepEqual(await ask(address, 4), [200, 200, 429, 429]);
 }
 
-/** Three of them, of which one is destroyed. `between`: before the others are, too. */
+/** Creates three sessions and destroys one. `between` runs before the other two are destroyed. */
 export async function useSessions(store, between) {
   const [set, get, destroy, all, length, clear] = ["set", "get", "destroy", "all", "length", "clear"].map((name) =>
     promisify(store[name].bind(store)),
@@ -136,7 +136,7 @@ export async function useCache(keyv) {
   assert.equal(await keyv.get("3"), undefined);
 }
 
-/** Two servers with a client each: what one server sends reaches the other's client. */
+/** Starts two servers with one client each, and checks that a message from one server reaches the other's client. */
 export async function useRooms(makeAdapter) {
   const sides = [];
   for (let n = 0; n < 2; n += 1) {
@@ -160,7 +160,7 @@ export async function useRooms(makeAdapter) {
   assert.equal((await other.server.in("room").fetchSockets()).length, 2);
 }
 
-/** Jobs that are done at once, later, before others, and at the second try. */
+/** Runs an immediate job, a delayed job, a prioritized job, and a job that succeeds on its second attempt. */
 export async function useBullMQ(options) {
   const queue = new Queue("sums", options);
   const events = new QueueEvents("sums", options);
@@ -190,7 +190,7 @@ export async function useBull(options) {
   await queue.close();
 }
 
-/** `connection`: the settings of one part. */
+/** `connection` provides the connection settings for each component. */
 export async function useResque(connection) {
   const jobs = { add: { perform: async (one, other) => one + other } };
   const queue = new resque.Queue({ connection: connection() }, jobs);
@@ -221,7 +221,7 @@ export async function useGraphqlEvents(connect) {
   await news.return();
 }
 
-/** Runs the jobs of these names, or all, and says how each went; the number of those that failed is the process' code. */
+/** Runs the named jobs, or all jobs, and prints each result. The exit code is the number of failed jobs. */
 export async function runJobs(jobs, names) {
   let failed = 0;
   for (const [name, job] of Object.entries(jobs)) {

@@ -1,4 +1,4 @@
-"""What applications do with these libraries, whatever client they were given: for libraries.py and cluster.py."""
+"""Typical uses of the libraries, independent of the Redis client. libraries.py and cluster.py share them."""
 
 import threading
 import time
@@ -8,7 +8,7 @@ import limits
 
 
 def count_under(locked):
-    """Holders that each add one by reading and writing: without a lock some would be lost."""
+    """Runs concurrent read-modify-write increments. Without a working lock, some would be lost."""
     seen = {"count": 0}
 
     def add():
@@ -59,13 +59,13 @@ def use_and_clear(cache):
 
 
 def run_jobs(jobs):
-    """How many have failed; each says how it went."""
+    """Runs the jobs, prints each result, and returns the number of failures."""
     failed = 0
     for job in jobs:
         try:
             job()
             print(f"ok: {job.__name__}", flush=True)
-        except Exception:  # Each is judged by itself.
+        except Exception:  # A failed job must not stop the others.
             failed += 1
             print(f"FAILED: {job.__name__}: {traceback.format_exc()}", flush=True)
     return failed

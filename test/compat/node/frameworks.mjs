@@ -15,7 +15,7 @@ const blocks = [...readFileSync(page, "utf8").matchAll(/^```js\n(.*?)^```$/gms)]
 );
 assert.equal(blocks.length, 3);
 
-/** What the block at that place makes, by name. */
+/** Runs the page's code block with the index `at`, and returns the variables with the given names. */
 async function made(at, ...names) {
   const url = new URL(`block-${at}.mjs`, import.meta.url);
   writeFileSync(url, `${blocks[at]}\nexport { ${names.join(", ")} };\n`);
@@ -39,7 +39,7 @@ await useSessions((await made(0, "store")).store);
 await useSessions((await made(2, "store")).store);
 
 const { keyv, cache } = await made(1, "keyv", "cache");
-// Keyv tells of errors here, and answers as if there were no key.
+// Keyv reports errors only through this event, and otherwise treats them as a missing key.
 keyv.on("error", (error) => {
   throw error;
 });

@@ -11,7 +11,7 @@ PAGE, HOST, RESP_PORT = sys.argv[1:4]
 
 
 def settings():
-    """What each block of the page makes."""
+    """Runs the page's code blocks and returns their variables."""
     with open(PAGE, encoding="utf-8") as page:
         blocks = re.findall(r"^```python\n(.*?)^```$", page.read(), re.MULTILINE | re.DOTALL)
     for block in blocks:

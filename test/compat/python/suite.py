@@ -1,4 +1,4 @@
-"""What applications do with redis-py, unchanged: against a cluster port and a forwarding port of a running cluster.
+"""Tests typical uses of unmodified redis-py against a cluster port and a RESP port of a running cluster.
 
 Usage: suite.py HOST CLUSTER_PORT RESP_PORT OTHER_RESP_PORT
 """
@@ -102,7 +102,7 @@ class Plain(Strings, unittest.TestCase):
         self.assertEqual(client.transaction(increment, "{t}n"), [8])
 
     def test_lock(self):
-        # redis-py's lock is released by a script, which is not there; taking it is not.
+        # This test covers only acquiring the lock. The suite `libraries` also releases it, which needs a script.
         lock = self.client.lock("door", timeout=5)
         self.assertTrue(lock.acquire(blocking=False))
         self.assertFalse(self.client.lock("door", timeout=5).acquire(blocking=False))
@@ -117,7 +117,7 @@ class Plain(Strings, unittest.TestCase):
         pubsub.psubscribe("n?ws")
         while not pubsub.subscribed or len(pubsub.channels) == 0:
             pubsub.get_message(timeout=1)
-        # The confirmations of both are in before anything is published.
+        # Wait until both subscriptions are confirmed before publishing.
         self.client.ping()
         pubsub.get_message(timeout=1)
         pubsub.get_message(timeout=1)
@@ -168,7 +168,7 @@ class Clustered(Strings, unittest.TestCase):
         self.addCleanup(self.client.close)
 
     def size(self):
-        # Without a target it asks one node alone, in any cluster.
+        # Without a target, redis-py asks only one node, as with any Redis Cluster.
         return self.client.dbsize(target_nodes=RedisCluster.PRIMARIES)
 
     def test_topology(self):
