@@ -111,7 +111,7 @@ function valuesOf(setting) {
     case "choice":
       return setting.choices.join(", ");
     case "sockets":
-      return `up to ${setting.itemsMax} addresses`;
+      return setting.itemsMax === 1 ? "one address" : `up to ${setting.itemsMax} addresses`;
     case "reach":
     case "listen":
       return "host name or IP address";

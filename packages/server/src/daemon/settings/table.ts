@@ -273,7 +273,10 @@ export const SETTINGS: { readonly [Name in SettingName]-?: SettingOf<NonNullable
     "tlsCert, if tlsCa is set",
   ),
   peerTlsKey: pemFile("unencrypted private key for peerTlsCert", "tlsKey, if tlsCa is set"),
-  peerTlsCa: pemFile("CA certificates for verifying nodes; these CAs must sign only node certificates", "tlsCa"),
+  peerTlsCa: pemFile(
+    "CA certificates for verifying nodes; client certificates from these CAs must allow only clientAuth",
+    "tlsCa",
+  ),
   aclFile: {
     type: "path",
     group: "Security",

@@ -21,7 +21,8 @@ export const keyspaceCommands: readonly CommandSpec[] = [
     {
       name: "keys",
       syntax: "KEYS pattern",
-      summary: "Returns all keys that match a pattern. The limit is about 100,000 keys; use SCAN for more.",
+      summary:
+        "Returns all keys that match a pattern. The limit is 32 MiB, or about 280,000 short keys; use SCAN for more.",
       since: "1.0.0",
       arity: 2,
       flags: ["readonly"],
