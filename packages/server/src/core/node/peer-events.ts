@@ -1,4 +1,4 @@
-import type { GroupId, NodeId, RateLimitedLog } from "../base/index.ts";
+import { type GroupId, type NodeId, type RateLimitedLog, unreachable } from "../base/index.ts";
 import type { Env, PeerLinks, PeerLinksHandler } from "../env/index.ts";
 import type { RaftCore } from "../raft/index.ts";
 import type { NodeInfo } from "../replication/cluster/index.ts";
@@ -119,6 +119,8 @@ export class PeerEvents implements PeerLinksHandler {
         return deps.broadcast.receive(message.published);
       case MessageTag.members:
         return deps.members.receive(message.members);
+      default:
+        return unreachable(message);
     }
   }
 }

@@ -104,10 +104,8 @@ export function validateCommand(
   level: Level = LEVEL_2,
 ): Slot | Reply {
   if (!arityFits(spec, args.length)) return wrongArity(spec.name);
-  if (spec.check !== undefined) {
-    const refusal = checkArguments(spec, args, level);
-    if (refusal !== undefined) return refusal;
-  }
+  const refusal = checkArguments(spec, args, level);
+  if (refusal !== undefined) return refusal;
   return spec.keysIn === undefined
     ? slotOfAll(args, spec.keys, shardOf)
     : slotOfAll(spec.keysIn(args), ALL_ARGUMENTS, shardOf);

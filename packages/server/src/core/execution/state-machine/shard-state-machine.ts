@@ -37,25 +37,27 @@ interface Features {
   readonly operationOf: (opcode: number) => OperationHandler | undefined;
 }
 
+type OperationsOf<Feature> = Feature extends ShardFeature ? keyof Feature["operations"] : never;
+
+/** Merges the features' handlers. The result's type has exactly the operations that these features handle. */
+const mergedOperations = <Feature extends ShardFeature>(
+  features: readonly Feature[],
+): Record<OperationsOf<Feature>, OperationHandler> =>
+  Object.assign({}, ...features.map(({ operations }) => operations));
+
 /** The list of a shard's features. It does not compile unless every operation in `ShardOpcode` has a handler. */
 function featuresOf(state: CommandState, texts: ScriptTexts, limits: ShardLimits): Features {
   const sessions = new SessionFeature(state, state.level, limits);
-  const level = formatLevelFeature(state, state.level);
-  const databases = databaseFeature(state, state.databases);
-  const expiry = expiryFeature(state);
-  const pageGc = pageGcFeature(state);
   const scripts: ShardFeature = { operations: {}, save: ({ put, remove }) => texts.writeChanges(put, remove) };
-  return {
-    all: [sessions, level, databases, expiry, pageGc, scripts],
+  const all = [
     sessions,
-    operationOf: byOpcode({
-      ...sessions.operations,
-      ...level.operations,
-      ...databases.operations,
-      ...expiry.operations,
-      ...pageGc.operations,
-    }),
-  };
+    formatLevelFeature(state, state.level),
+    databaseFeature(state, state.databases),
+    expiryFeature(state),
+    pageGcFeature(state),
+    scripts,
+  ] as const;
+  return { all, sessions, operationOf: byOpcode(mergedOperations(all)) };
 }
 
 /**
