@@ -169,7 +169,7 @@ export const bugs: readonly Bug[] = [
     what: "the WAL drops entries that the store has not flushed",
     make: () => truncatedBeforeFlush,
     profile: "crashes",
-    foundBySeed: 2n,
+    foundBySeed: 4n,
   },
   {
     name: "truncated-before-sstable",
@@ -226,7 +226,7 @@ export const bugs: readonly Bug[] = [
     what: "a resumed snapshot transfer sends rows from a different point in time",
     make: snapshotsMixed,
     profile: "tight",
-    foundBySeed: 7n,
+    foundBySeed: 2n,
   },
   {
     name: "older-batch-lost",
@@ -240,7 +240,7 @@ export const bugs: readonly Bug[] = [
     what: "memory that a reply references is overwritten before the reply is sent",
     make: () => repliesOverwritten,
     profile: "tight",
-    foundBySeed: 3n,
+    foundBySeed: 4n,
   },
   {
     name: "table-not-awaited",
@@ -346,7 +346,7 @@ export const bugs: readonly Bug[] = [
     what: "KEYS in a script returns only the keys that the replica has in memory",
     make: () => keysInMemory,
     profile: "crashes",
-    foundBySeed: 2n,
+    foundBySeed: 1n,
   },
   ...valueBugs,
   ...level3Bugs,
@@ -370,7 +370,7 @@ export const bugs: readonly Bug[] = [
     make: () => transactionLimitsReset,
     profile: "tight",
     words: ["mset", "bitop", "del"],
-    foundBySeed: 7n,
+    foundBySeed: 3n,
   },
   {
     name: "scan-skips",
@@ -419,7 +419,7 @@ export const bugs: readonly Bug[] = [
     what: "the count of keys with a TTL is not written atomically with those keys",
     make: () => ttlCountStale,
     profile: "calm",
-    foundBySeed: 3n,
+    foundBySeed: 1n,
   },
   {
     name: "version-kept",
@@ -461,7 +461,7 @@ export const bugs: readonly Bug[] = [
     what: "a restarted replica repeats the commands of a partly applied entry",
     make: () => entryPositionLost,
     profile: "tight",
-    foundBySeed: 31n,
+    foundBySeed: 3n,
   },
   {
     name: "version-of-entry",

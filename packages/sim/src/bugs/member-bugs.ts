@@ -230,7 +230,7 @@ export const memberBugs: readonly Bug[] = [
     what: "a learner is counted as a voter",
     make: () => learnerCounted,
     profile: "members",
-    foundBySeed: 1n,
+    foundBySeed: 12n,
   },
   {
     name: "replica-id-reused",

@@ -31,7 +31,7 @@ export const valueBugs: readonly Bug[] = [
     make: () => pagesLeaked,
     profile: "crashes",
     words: LISTS,
-    foundBySeed: 1n,
+    foundBySeed: 2n,
   },
   {
     name: "hash-seed-per-process",
