@@ -248,7 +248,7 @@ export const bugs: readonly Bug[] = [
     make: () => tableNotAwaited,
     profile: "crashes",
     engine: "leveldb",
-    foundBySeed: 2n,
+    foundBySeed: 12n,
   },
   {
     name: "deletions-lost",

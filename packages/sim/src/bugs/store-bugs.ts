@@ -335,6 +335,9 @@ export const tableNotAwaited: Sabotage = {
       works = false;
     };
     database.mustWait = (rotates) => !rests && mustWait(rotates);
+    // Reclamation would ask for the delayed flush forever.
+    const reclaim = database.reclaim.bind(database);
+    database.reclaim = (freeBytes) => (rests ? "idle" : reclaim(freeBytes));
     database.rotate = () => {
       if (rests) claimed = database.currentLog;
       else rotate();
