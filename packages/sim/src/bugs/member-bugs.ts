@@ -209,7 +209,7 @@ export const memberBugs: readonly Bug[] = [
     what: "a node does not report that its replicas have corrupt rows",
     make: () => corruptionHidden,
     profile: "disk",
-    foundBySeed: 8n,
+    foundBySeed: 63n,
   },
   {
     name: "corrupt-replica-kept",
