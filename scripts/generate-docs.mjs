@@ -96,7 +96,9 @@ export function errorsPage(catalogue) {
     "| code | what to do |",
     "|---|---|",
   ];
-  for (const [code, advice] of Object.entries(catalogue)) lines.push(`| \`${code}\` | ${cell(advice)} |`);
+  for (const [code, advice] of Object.entries(catalogue)) {
+    if (advice !== "This code is no longer raised.") lines.push(`| \`${code}\` | ${cell(advice)} |`);
+  }
   return `${lines.join("\n")}\n`;
 }
 

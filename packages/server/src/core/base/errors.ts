@@ -112,6 +112,10 @@ export const errorCatalogue = {
     "Nothing was removed. Stop the nodes with `sherd machine stop NAME`. To delete their data permanently, add --delete-data.",
   SHERD_PROCESS_STAYS:
     "A process that cannot be killed is usually blocked on disk I/O: check the disk. A process of another container or user must be stopped from that container or by that user.",
+  // --- Retired codes. They stay so that programs that name them keep compiling. The manual omits them.
+  SHERD_SNAPSHOT_DAMAGED: "This code is no longer raised.",
+  SHERD_NOT_EMPTY: "This code is no longer raised.",
+  SHERD_UNCOUNTED: "This code is no longer raised.",
 } as const;
 
 export type ErrorCode = keyof typeof errorCatalogue;
