@@ -34,7 +34,7 @@ function join(story: Story, spare: SimHost, name = spare.name): void {
   spare.start();
 }
 
-/** Every group's replicas run where the map says, and vote; nobody has any other. */
+/** Whether each host runs exactly the replicas that the map assigns to it, and all of them are voters. */
 function isWhole(hosts: readonly SimHost[], copies: number): boolean {
   const map = hosts[0]?.node?.map as ClusterMap;
   return placementsOf(map).every(({ group, replicas }) => {

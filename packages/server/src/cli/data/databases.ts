@@ -8,8 +8,8 @@ import type { Store } from "./store.ts";
 const INFO = ["INFO", "keyspace"] as const;
 
 /**
- * The number of keys in each database that has any. A cluster's counts can be incomplete while leaders change, so use
- * `databasesToRead` to decide what to read. A store that does not tell is refused, or keys would be missed silently.
+ * Returns the key count of each non-empty database, and throws if the store rejects INFO. A cluster's counts can be
+ * incomplete while leaders change, so use `databasesToRead` to decide what to read.
  */
 export async function databasesOf(store: Store): Promise<Map<number, number>> {
   return countsIn(store, await Promise.all(keyOfEachServer(store).map((key) => store.call(key, INFO))));
@@ -29,7 +29,10 @@ export async function databasesToRead(store: Store): Promise<number[]> {
   return [...found].sort((one, other) => one - other);
 }
 
-/** A node counts only the shards that it leads. If it answers the reads before and after INFO, it has led their shard in between. */
+/**
+ * A node counts only the shards that it leads. INFO is therefore sent between two reads of the shard, which redirect
+ * the whole pipeline if the node is not its leader.
+ */
 async function countsOfEachShard(store: Store): Promise<Map<number, number>> {
   const infos: RespValue[] = [];
   for (const { from } of store.topology.slots) {

@@ -79,9 +79,9 @@ function splitRanges(ranges: readonly Range[]): Range[] {
 }
 
 /**
- * Scans a range of slots of a sherd. A cursor is a slot and a position in it. On the cluster port a node returns only keys
- * of the shards that it leads, so each page is enclosed by two commands on a key of the shard. If both are answered, the node
- * leads the shard and the page misses nothing. If the leader has moved, the whole pipeline is redirected.
+ * Scans a slot range of a sherd cluster. A cursor is a slot and a position in it. On the cluster port, a node returns
+ * keys only for the shards that it leads, so each SCAN is sent between two reads of the shard. If both succeed, the
+ * node is the leader and the page is complete. If the leader has moved, the whole pipeline is redirected.
  */
 async function walkSlots(store: Store, { from, to }: Range, take: TakeKeys): Promise<void> {
   const witness = keyInSlot(from);

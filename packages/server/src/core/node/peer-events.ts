@@ -99,7 +99,7 @@ export class PeerEvents implements PeerLinksHandler {
       }
       case MessageTag.transfer: {
         const replica = deps.replicas.get(message.group);
-        // Drop a chunk that was meant for an earlier replica of the group on this node (see etcd issue 17814).
+        // Drop a chunk that was meant for an earlier replica of the group on this node.
         if (replica === undefined || replica.id !== message.to) return;
         return replica.transfers.receive(message.from, message.part);
       }

@@ -62,7 +62,7 @@ export function decodeConfState(input: ByteReader): ConfState {
 /**
  * The applied position of a state machine: index, term, progress within the next entry, log time and Raft
  * configuration. The configuration is stored here because entries that are replayed after a restart must change it
- * exactly once (etcd issue 11284).
+ * exactly once.
  */
 export class AppliedState {
   index: Index;

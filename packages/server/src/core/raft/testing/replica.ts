@@ -164,7 +164,7 @@ export class Replica implements RaftEvents {
     }
   }
 
-  /** Completes the oldest `count` writes. Returns true if there was any. */
+  /** Completes the oldest `count` writes. Returns false if no write was pending. */
   sync(count: number = this.writes.length): boolean {
     const done = this.writes.splice(0, count);
     for (const ready of done) this.#write(ready);

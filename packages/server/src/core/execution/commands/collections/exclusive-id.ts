@@ -62,7 +62,10 @@ export function withExclusiveId(value: Original, saved: Saved, earlier: readonly
   return { ...saved, pages: new Map(saved.pages).set(CLAIM_PAGE, claimOf(key)) };
 }
 
-/** The head row for another key of the same slot, with the contract of `copied`. A legacy id never moves to another key. */
+/**
+ * Returns the head row for another key of the same slot, under the same rules as `copyValue`. A legacy id never moves
+ * to another key.
+ */
 export function moveValue(context: CommandContext, slot: Slot, key: Uint8Array, row: Row): Row | undefined {
   if (context.level < LEVEL_3 || row.kind === RowKind.string || !hasLegacyId(row.payload)) return row;
   const isClaimable = mayClaim(context, slot, row.payload);
