@@ -7,7 +7,7 @@ import { encodeCommand } from "@sherd/client/protocol";
 import { groupId, LEVEL_NEWEST, nodeId } from "sherd/core/base";
 import { type CommandContext, OK, type Reply } from "sherd/core/execution/commands";
 import type { NodeApi, Request } from "sherd/core/node";
-import type { ServerFacts } from "sherd/core/service/admin";
+import type { ServerInfo } from "sherd/core/service/admin";
 import { type ClientSocket, Connections } from "sherd/core/service/connection";
 import type { Row } from "sherd/core/storage/store";
 
@@ -45,7 +45,7 @@ class FakeNode {
       delete: (_slot, key) => rows.delete(toLatin1(key)),
       change: () => undefined,
       isUnexpired: () => true,
-      values: undefined as never,
+      pages: undefined as never,
       slotIn: (_database, slot) => slot,
       lastSwapOf: () => 0,
       latin1: toLatin1,
@@ -120,7 +120,7 @@ class Sink implements ClientSocket {
   destroy(): void {}
 }
 
-const facts: ServerFacts = {
+const serverInfo: ServerInfo = {
   version: "0",
   processId: 0,
   system: "",
@@ -155,7 +155,7 @@ function chunksOf(command: "GET" | "SET", pipeline: number): Uint8Array[] {
  */
 function measure(command: "GET" | "SET", pipeline: number, kind: NodeKind, seconds: number): number {
   const node = new FakeNode(kind);
-  const connections = new Connections(node.api, facts);
+  const connections = new Connections(node.api, serverInfo);
   const sink = new Sink();
   const connection = connections.open(sink, true);
   if (connection === undefined) throw new Error("the connection was refused");

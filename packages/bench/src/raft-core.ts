@@ -131,14 +131,14 @@ function measure(groupCount: number, opsPerRound: number): void {
   exchange(nodes);
 
   const data = new Uint8Array(opsPerRound * VALUE_BYTES);
-  let ticket = 0;
+  let proposalId = 0;
   const runFor = (ms: number): { rounds: number; cpuUs: number } => {
     const begunMs = performance.now();
     const begun = process.cpuUsage();
     let rounds = 0;
     while (performance.now() - begunMs < ms) {
       for (const group of groups) {
-        leaderOf(group).core.propose(group, ++ticket, data);
+        leaderOf(group).core.propose(group, ++proposalId, data);
         leaderOf(group).hasInput = true;
       }
       exchange(nodes);

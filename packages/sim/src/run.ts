@@ -400,16 +400,16 @@ class Run {
   #checkReplicas(): void {
     const states: ReplicaState[] = [];
     for (const host of this.#sound) {
-      for (const space of host.store?.keyspaces ?? []) {
+      for (const keyspace of host.store?.keyspaces ?? []) {
         // Time passes while a replica is read, so the next replica may have been removed meanwhile.
-        if (host.store?.keyspaces.includes(space) === true) states.push(this.#stateOf(host, space));
+        if (host.store?.keyspaces.includes(keyspace) === true) states.push(this.#stateOf(host, keyspace));
       }
     }
     compareStates(states);
   }
 
   /** Computes a checksum of the replica's snapshot, which contains all rows, sessions and counts. */
-  #stateOf(host: SimHost, space: Keyspace): ReplicaState {
+  #stateOf(host: SimHost, keyspace: Keyspace): ReplicaState {
     let state: ReplicaState | undefined;
     let digest = 0;
     const read = (reader: SnapshotReader): void =>
@@ -420,11 +420,11 @@ class Run {
           return;
         }
         reader.close();
-        state = { node: host.name, group: space.group, applied: reader.applied, digest };
+        state = { node: host.name, group: keyspace.group, applied: reader.applied, digest };
       });
-    host.process?.run(() => host.store?.openSnapshot(space, read));
+    host.process?.run(() => host.store?.openSnapshot(keyspace, read));
     const since = this.#world.nowMs;
-    this.#until("replicas can be read", since, `the rows of group ${space.group}`, () => state !== undefined);
+    this.#until("replicas can be read", since, `the rows of group ${keyspace.group}`, () => state !== undefined);
     return state as unknown as ReplicaState;
   }
 

@@ -7,7 +7,7 @@ import { AUTH_FAILURES_MAX, LEADERLESS_HOLD_MS } from "../core/base/index.ts";
 import { testSecrets } from "../core/execution/acl/testing/rules.ts";
 import { errorReply } from "../core/execution/commands/index.ts";
 import { Connections } from "../core/service/connection/index.ts";
-import { FakeClient, testFacts } from "../core/service/connection/testing/fake-client.ts";
+import { FakeClient, testServerInfo } from "../core/service/connection/testing/fake-client.ts";
 import { FakeNode } from "../core/service/connection/testing/fake-node.ts";
 import { startGrpc } from "./grpc/index.ts";
 import { OPEN_MESSAGE_BYTES_MAX } from "./grpc/limits.ts";
@@ -34,7 +34,7 @@ interface World {
 const start = (...users: string[]): Promise<World> => startOn(new FakeNode({ shards: 1 }), ...users);
 
 async function startOn(node: FakeNode, ...users: string[]): Promise<World> {
-  const connections = new Connections(node, { ...testFacts, secrets: testSecrets });
+  const connections = new Connections(node, { ...testServerInfo, secrets: testSecrets });
   const admin = new FakeClient(connections);
   for (const user of users) expect(admin.ask("ACL", "SETUSER", ...user.split(" "))).toBe("OK");
   const { access } = connections;
@@ -87,7 +87,7 @@ test("gRPC: the same users, passwords and rules as a connection's", async () => 
   expect(await grpc("Delete", "app:1", basic("alice", "pw"))).toBe("PERMISSION_DENIED");
   expect(await grpc("Delete", "app:1", basic("default", "secret"))).toBe("OK");
   expect([...node.rows.keys()]).toEqual([]);
-  expect(node.complaints[0]).toMatchObject({ user: "alice", address: HOST, protocol: "gRPC" });
+  expect(node.warnings[0]).toMatchObject({ user: "alice", address: HOST, protocol: "gRPC" });
   const entries = admin.ask("ACL", "LOG") as unknown[][];
   expect(entries.map((entry) => [entry[3], entry[7], entry[9]])).toEqual([
     ["command", "del", "alice"],
@@ -194,7 +194,7 @@ test("gRPC and HTTP: while the users are loading, calls wait briefly and then ge
   // This user is known from the last run, so the call does not wait. Its reply shows that the earlier call has arrived.
   expect(await grpc("Get", "a", basic("alice", "pw"))).toBe("OK");
   expect(await grpc("Get", "a", basic("alice", "other"))).toBe("UNAVAILABLE");
-  expect(node.complaints).toEqual([]);
+  expect(node.warnings).toEqual([]);
   node.tick(1_000);
   node.tick(1_000 + LEADERLESS_HOLD_MS);
   expect(await waited).toBe("UNAVAILABLE");

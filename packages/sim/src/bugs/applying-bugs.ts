@@ -18,9 +18,9 @@ const BETWEEN_ENTRIES = 1;
 /** A restarted replica forgets which commands of a partly applied entry are done, and applies them again. */
 export const entryPositionLost: Sabotage = {
   store(store) {
-    for (const space of store.keyspaces) {
-      const system = space.system.bind(space);
-      space.system = (name) => {
+    for (const keyspace of store.keyspaces) {
+      const system = keyspace.system.bind(keyspace);
+      keyspace.system = (name) => {
         const row = system(name)?.slice();
         if (row !== undefined && name === POSITION) row[0] = BETWEEN_ENTRIES;
         return row;

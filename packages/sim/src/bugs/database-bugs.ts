@@ -19,15 +19,15 @@ export const slotOfFirstKey: Sabotage = {
 };
 
 /** FLUSHDB deletes the keys of all databases, but the other databases keep their key counts. */
-export const allDatabasesFlushed: Sabotage = inSpaces((space) => {
-  const clear = space.clear.bind(space);
-  space.clear = () => clear();
+export const allDatabasesFlushed: Sabotage = inSpaces((keyspace) => {
+  const clear = keyspace.clear.bind(keyspace);
+  keyspace.clear = () => clear();
 });
 
 /** The effect of SWAPDB is not persisted, so a restart loses it. */
-export const swapsForgotten: Sabotage = inSpaces((space) => {
-  const putSystem = space.putSystem.bind(space);
-  space.putSystem = (name, bytes) => {
+export const swapsForgotten: Sabotage = inSpaces((keyspace) => {
+  const putSystem = keyspace.putSystem.bind(keyspace);
+  keyspace.putSystem = (name, bytes) => {
     if (name !== "databases") putSystem(name, bytes);
   };
 });

@@ -37,7 +37,7 @@ function judgedBy(wallMs: () => number, run: NonNullable<CommandSpec["run"]>): N
       },
       change: (changes) => context.change(changes),
       isUnexpired: (expiresAtMs) => expiresAtMs === 0 || expiresAtMs > wallMs(),
-      values: context.values,
+      pages: context.pages,
       accessCountOf: (key) => context.accessCountOf(key),
       slotIn: (database, slot) => context.slotIn(database, slot),
       lastSwapOf: (slot) => context.lastSwapOf(slot),

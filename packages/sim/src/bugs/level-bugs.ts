@@ -10,10 +10,10 @@ export const levelMarkerUnsaved: Sabotage = {
 /** A restarted replica applies entries at the newest format level of its node instead of its shard's level. */
 export const levelOfNode: Sabotage = {
   store(store) {
-    for (const space of store.keyspaces) {
-      if (space.group === META_GROUP) continue;
-      const system = space.system.bind(space);
-      space.system = (name) => (name === "level" ? encodeLevel(LEVEL_NEWEST) : system(name));
+    for (const keyspace of store.keyspaces) {
+      if (keyspace.group === META_GROUP) continue;
+      const system = keyspace.system.bind(keyspace);
+      keyspace.system = (name) => (name === "level" ? encodeLevel(LEVEL_NEWEST) : system(name));
     }
     return store;
   },

@@ -27,9 +27,9 @@ const NEVER_IDLE = 2n ** 50n;
 /** A restarted replica never expires the sessions that it loaded, while the other replicas do. */
 export const sessionsKept: Sabotage = {
   store(store) {
-    for (const space of store.keyspaces) {
-      const system = space.system.bind(space);
-      space.system = (name) => {
+    for (const keyspace of store.keyspaces) {
+      const system = keyspace.system.bind(keyspace);
+      keyspace.system = (name) => {
         const row = system(name)?.slice();
         if (row !== undefined && name.startsWith(SESSION)) {
           new DataView(row.buffer).setBigUint64(USED_AT, NEVER_IDLE, true);

@@ -103,9 +103,9 @@ export const logLosesLastEntry: Sabotage = {
 /** The WAL is truncated before the rows are in an SSTable, although the engine may silently lose its log's tail. */
 export const truncatedBeforeSstable: Sabotage = {
   store(store) {
-    const watched = (space: Keyspace): Keyspace => {
-      const setOwner = space.setOwner.bind(space);
-      space.setOwner = (owner) =>
+    const watched = (keyspace: Keyspace): Keyspace => {
+      const setOwner = keyspace.setOwner.bind(keyspace);
+      keyspace.setOwner = (owner) =>
         setOwner(
           replaceMethods(owner, {
             onDurable(applied) {
@@ -115,10 +115,10 @@ export const truncatedBeforeSstable: Sabotage = {
             onFlushedToTables: () => undefined,
           }),
         );
-      return space;
+      return keyspace;
     };
     let begun = store.keyspaces.length > 0;
-    for (const space of store.keyspaces) watched(space);
+    for (const keyspace of store.keyspaces) watched(keyspace);
     return replaceMethods(store, {
       flushToTables(done) {
         // A new node's initial state is in no WAL and could not be recovered, so the first call works correctly.
@@ -127,7 +127,7 @@ export const truncatedBeforeSstable: Sabotage = {
         store.flushToTables(done);
       },
       createKeyspace: (group, replica, system, done) =>
-        store.createKeyspace(group, replica, system, (space) => done(watched(space))),
+        store.createKeyspace(group, replica, system, (keyspace) => done(watched(keyspace))),
     });
   },
 };

@@ -181,7 +181,7 @@ const conflictAcknowledged: Sabotage = {
     replaceMethods(links, {
       send(to, bytes, ...rest) {
         const message = bytes[0] === MessageTag.forwardReply ? decodeMessage(bytes) : undefined;
-        const answer = message?.tag === MessageTag.forwardReply ? message.answer : undefined;
+        const answer = message?.tag === MessageTag.forwardReply ? message.reply : undefined;
         if (answer?.reply?.type !== "error" || answer.reply.kind !== MAP_CONFLICT)
           return links.send(to, bytes, ...rest);
         links.send(to, encodeForwardReply({ ...answer, reply: { type: "integer", value: Number(answer.reply.text) } }));

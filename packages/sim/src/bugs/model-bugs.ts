@@ -36,11 +36,11 @@ const trimKeepsOneMore = commands(["ltrim"], (run) => (context, slot, args) => {
 
 const failedScriptUndone = commands(["eval", "evalsha"], (run) => (context, slot, args) => {
   const writes: (() => unknown)[] = [];
-  const values = replaceMethods<CollectionPages>(context.values, {
-    putPage: (...page) => void writes.push(() => context.values.putPage(...page)),
-    unlink: (...cut) => void writes.push(() => context.values.unlink(...cut)),
+  const pages = replaceMethods<CollectionPages>(context.pages, {
+    putPage: (...page) => void writes.push(() => context.pages.putPage(...page)),
+    unlink: (...cut) => void writes.push(() => context.pages.unlink(...cut)),
   });
-  const deferring = replaceMethods(context, { values, change: (rows) => void writes.push(() => context.change(rows)) });
+  const deferring = replaceMethods(context, { pages, change: (rows) => void writes.push(() => context.change(rows)) });
   const reply = run(deferring, slot, args);
   if (reply !== NOT_RESIDENT && reply.type !== "error") for (const write of writes) write();
   return reply;

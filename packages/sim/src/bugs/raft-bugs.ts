@@ -36,9 +36,9 @@ export const refusedAfterPropose: Sabotage = {
       exec: (events) =>
         core.exec(
           replaceMethods(events, {
-            onProposed(group, ticket, term, index) {
-              if (random.chance(0.01)) events.onDropped(group, ticket, 0);
-              else events.onProposed(group, ticket, term, index);
+            onProposed(group, proposalId, term, index) {
+              if (random.chance(0.01)) events.onDropped(group, proposalId, 0);
+              else events.onProposed(group, proposalId, term, index);
             },
           }),
         ),

@@ -71,9 +71,9 @@ function rotateReplies(row: Uint8Array): Uint8Array {
  */
 const loadedRepliesMixed: Sabotage = {
   store(store) {
-    for (const space of store.keyspaces) {
-      const system = space.system.bind(space);
-      space.system = (name) => {
+    for (const keyspace of store.keyspaces) {
+      const system = keyspace.system.bind(keyspace);
+      keyspace.system = (name) => {
         const row = system(name);
         return row !== undefined && name.startsWith(CLIENT_SESSION) ? rotateReplies(row) : row;
       };

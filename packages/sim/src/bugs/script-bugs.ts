@@ -11,7 +11,7 @@ const scripts =
   (commandOf: CommandOf, change: (run: Run, spec: CommandSpec) => Run): CommandOf =>
   (opcode) => {
     const spec = commandOf(opcode);
-    return spec?.run === undefined || spec.hidesKeys !== true ? spec : { ...spec, run: change(spec.run, spec) };
+    return spec?.run === undefined || spec.hasUndeclaredKeys !== true ? spec : { ...spec, run: change(spec.run, spec) };
   };
 
 /** TIME in a script reads the local clock of the host that applies the entry. */

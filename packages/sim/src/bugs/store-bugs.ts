@@ -147,13 +147,13 @@ export const indexFalseNegative: Sabotage = {
     };
     const createKeyspace = store.createKeyspace.bind(store);
     store.createKeyspace = (group, replica, system, done) =>
-      createKeyspace(group, replica, system, (space) => {
-        const head = space.head.bind(space);
-        space.head = (slot, key) => {
+      createKeyspace(group, replica, system, (keyspace) => {
+        const head = keyspace.head.bind(keyspace);
+        keyspace.head = (slot, key) => {
           const row = head(slot, key);
           return row === undefined && forgets(latin1(key)) ? null : row;
         };
-        done(space);
+        done(keyspace);
       });
     return store;
   },
@@ -262,8 +262,8 @@ export function snapshotsMixed(): Sabotage {
     },
     store: (store) => {
       const openSnapshot = store.openSnapshot.bind(store);
-      store.openSnapshot = (space, done) =>
-        openSnapshot(space, (reader) => {
+      store.openSnapshot = (keyspace, done) =>
+        openSnapshot(keyspace, (reader) => {
           const renew = renewLast;
           const seek = reader.seek.bind(reader);
           reader.seek = (chunk) => {
@@ -278,41 +278,41 @@ export function snapshotsMixed(): Sabotage {
 }
 
 /** Applies `spoil` to every live keyspace of the store, including those that are created later. */
-export const inSpaces = (spoil: (space: Keyspace) => void): Sabotage => ({
+export const inSpaces = (spoil: (keyspace: Keyspace) => void): Sabotage => ({
   store: (store) => {
-    for (const space of store.keyspaces) spoil(space);
+    for (const keyspace of store.keyspaces) spoil(keyspace);
     const createKeyspace = store.createKeyspace.bind(store);
     store.createKeyspace = (group, replica, system, done) =>
-      createKeyspace(group, replica, system, (space) => {
-        spoil(space);
-        done(space);
+      createKeyspace(group, replica, system, (keyspace) => {
+        spoil(keyspace);
+        done(keyspace);
       });
     return store;
   },
 });
 
 /** A page of a collection is modified in place even while a flush is writing it. */
-export const changedInFlush: Sabotage = inSpaces((space) => {
-  const editInPlace = space.editInPlace.bind(space);
-  space.editInPlace = (slot, name, length, version) => {
-    const page = version === undefined ? space.page(slot, name, false) : undefined;
+export const changedInFlush: Sabotage = inSpaces((keyspace) => {
+  const editInPlace = keyspace.editInPlace.bind(keyspace);
+  keyspace.editInPlace = (slot, name, length, version) => {
+    const page = version === undefined ? keyspace.page(slot, name, false) : undefined;
     return page?.length === length ? page : editInPlace(slot, name, length, version);
   };
 });
 
 /** A row that is modified in place keeps its version, so WATCH misses the change. */
-export const versionKept: Sabotage = inSpaces((space) => {
-  const editInPlace = space.editInPlace.bind(space);
-  space.editInPlace = (slot, name, length, version) =>
-    editInPlace(slot, name, length, version === undefined ? undefined : space.head(slot, name)?.version);
+export const versionKept: Sabotage = inSpaces((keyspace) => {
+  const editInPlace = keyspace.editInPlace.bind(keyspace);
+  keyspace.editInPlace = (slot, name, length, version) =>
+    editInPlace(slot, name, length, version === undefined ? undefined : keyspace.head(slot, name)?.version);
 });
 
 /** Rows that replies reference are not pinned, so they can be modified or overwritten before the replies are sent. */
-export const repliesOverwritten: Sabotage = inSpaces((space) => {
-  const get = space.get.bind(space);
-  const page = space.page.bind(space);
-  space.get = (slot, key) => get(slot, key, false);
-  space.page = (slot, name) => page(slot, name, false);
+export const repliesOverwritten: Sabotage = inSpaces((keyspace) => {
+  const get = keyspace.get.bind(keyspace);
+  const page = keyspace.page.bind(keyspace);
+  keyspace.get = (slot, key) => get(slot, key, false);
+  keyspace.page = (slot, name) => page(slot, name, false);
 });
 
 /**

@@ -55,7 +55,7 @@ export const transactionHalfDone: Sabotage = {
       delete: (at, key) => once(key) && context.delete(at, key),
       change: (changes) => context.change(changes.filter(({ key }) => once(key))),
       isUnexpired: (expiresAtMs) => context.isUnexpired(expiresAtMs),
-      values: context.values,
+      pages: context.pages,
       accessCountOf: (key) => context.accessCountOf(key),
       slotIn: (database, slot) => context.slotIn(database, slot),
       lastSwapOf: (slot) => context.lastSwapOf(slot),
@@ -77,8 +77,8 @@ export const transactionHalfDone: Sabotage = {
 export const transactionSeenEarly: Sabotage = {
   commands: execs((run) => (context, slot, args) => {
     const reply = run(context, slot, args);
-    const { parts } = context;
-    if (parts?.isStopped === true && parts.progress?.isComplete === true) parts.progress.rows.commit();
+    const { slices } = context;
+    if (slices?.isStopped === true && slices.progress?.isComplete === true) slices.progress.rows.commit();
     return reply;
   }),
 };
@@ -89,10 +89,10 @@ export const transactionLimitsReset: Sabotage = {
     if (Math.floor(wallMs()) % 2 === 0) return commandOf;
     return execs((run) => (context, slot, args) => {
       const reply = run(context, slot, args);
-      const { parts } = context;
-      if (!(parts instanceof SlicedTransaction) || !parts.isStopped) return reply;
-      const begin = SlicedTransaction.prototype.begin.bind(parts);
-      parts.begin = (rows, scripts) => {
+      const { slices } = context;
+      if (!(slices instanceof SlicedTransaction) || !slices.isStopped) return reply;
+      const begin = SlicedTransaction.prototype.begin.bind(slices);
+      slices.begin = (rows, scripts) => {
         const { rowsLeft, valuesLeft, workLeft } = rows;
         begin(rows, scripts);
         Object.assign(rows, { rowsLeft, valuesLeft, workLeft });

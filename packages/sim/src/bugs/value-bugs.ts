@@ -1,13 +1,13 @@
 import type { CollectionPages, CommandContext, CommandSpec, RowEdit } from "sherd/core/execution/commands";
 import { type CommandOf, replaceMethods, type Sabotage } from "../node/index.ts";
 
-type Make = (values: CollectionPages, wallMs: () => number) => Partial<CollectionPages>;
+type Make = (pages: CollectionPages, wallMs: () => number) => Partial<CollectionPages>;
 
 /** Overrides page operations with those of `make` for one command family. Each process has one wrapper object. */
 const family = (name: string, make: Make): Sabotage => ({
   commands: (commandOf: CommandOf, wallMs) => {
     const changed = new WeakMap<CollectionPages, CollectionPages>();
-    const valuesOf = ({ values }: CommandContext): CollectionPages => {
+    const valuesOf = ({ pages: values }: CommandContext): CollectionPages => {
       const known = changed.get(values) ?? replaceMethods(values, make(values, wallMs));
       changed.set(values, known);
       return known;
@@ -18,7 +18,7 @@ const family = (name: string, make: Make): Sabotage => ({
       if (spec === undefined || run === undefined || spec.family !== name) return spec;
       return {
         ...spec,
-        run: (context, slot, args) => run(replaceMethods(context, { values: valuesOf(context) }), slot, args),
+        run: (context, slot, args) => run(replaceMethods(context, { pages: valuesOf(context) }), slot, args),
       };
     };
   },
@@ -50,7 +50,7 @@ export const unlinkedPagesKept: Sabotage = family("list", (values, wallMs) => ({
 
 /** COPY, MOVE and RENAME reuse the most recently allocated value id, identically on every replica. */
 export const copyReusesId: Sabotage = family("generic", (values) => ({
-  newValue: () => Math.max(1, values.newValue() - 1),
+  allocateValueId: () => Math.max(1, values.allocateValueId() - 1),
 }));
 
 /** No replica frees the pages that LTRIM unlinks. */
@@ -60,7 +60,7 @@ export const pagesLeaked: Sabotage = family("list", () => ({ unlink: () => undef
 export const valueIdsPerProcess: Sabotage = family("sorted-set", (_, wallMs) => {
   let last = Math.floor(wallMs());
   return {
-    newValue() {
+    allocateValueId() {
       last += 1;
       return last;
     },
@@ -122,8 +122,8 @@ export const deliveryForgotten: Sabotage = {
       ...spec,
       run(context, slot, args) {
         if (!isEighth(context)) return run(context, slot, args);
-        const values = replaceMethods(context.values, { putPage: nothing, editPage: nothing, unlink: nothing });
-        return run(replaceMethods(context, { values, put: nothing }), slot, args);
+        const pages = replaceMethods(context.pages, { putPage: nothing, editPage: nothing, unlink: nothing });
+        return run(replaceMethods(context, { pages, put: nothing }), slot, args);
       },
     };
   },

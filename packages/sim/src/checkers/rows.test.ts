@@ -6,9 +6,9 @@ import { AppliedRows } from "./rows.ts";
 const group = groupId(1);
 const SPACE = 9;
 
-function key(space: number, slot: number, kind: number, name: string): string {
+function key(keyspace: number, slot: number, kind: number, name: string): string {
   const bytes = new Uint8Array(7 + name.length);
-  new DataView(bytes.buffer).setUint32(0, space);
+  new DataView(bytes.buffer).setUint32(0, keyspace);
   new DataView(bytes.buffer).setUint16(4, slot);
   bytes[6] = kind;
   bytes.set(latin1Bytes(name), 7);

@@ -128,16 +128,16 @@ export class AppliedRows {
 
   check(node: string, image: ReadonlyMap<string, Uint8Array>): void {
     const groups = new Set<GroupId>();
-    for (const space of readKeyspaces(image).values()) {
-      const { group, applied, done, rows } = space;
+    for (const keyspace of readKeyspaces(image).values()) {
+      const { group, applied, done, rows } = keyspace;
       if (group === undefined) continue;
       if (groups.has(group)) throw broken(`${node}: two generations of group ${group} are live`);
       groups.add(group);
       if (applied === undefined) throw broken(`${node}: group ${group} has rows without an applied index`);
       const where = `${node}: group ${group}, applied ${applied}${done === 0 ? "" : ` and ${done} commands`}`;
       const end = (applied + 1) * PLACES + done;
-      checkDerived(where, space);
-      space.pages.check(where);
+      checkDerived(where, keyspace);
+      keyspace.pages.check(where);
       for (const [name, versions] of this.#versions.get(group) ?? []) {
         const flushed = this.#flushedBefore(end, group, name);
         const last = versions.findLast(({ place }) => place < end);
@@ -161,9 +161,9 @@ export class AppliedRows {
 }
 
 /** Checks that the key counts and the expiry indexes match the rows. */
-function checkDerived(where: string, space: FoundKeyspace): void {
-  const { rows, counts, expiryIndex, expiring } = space;
-  checkFieldExpiryIndex(where, space);
+function checkDerived(where: string, keyspace: FoundKeyspace): void {
+  const { rows, counts, expiryIndex, expiring } = keyspace;
+  checkFieldExpiryIndex(where, keyspace);
   const counted = new Map<number, number>();
   let indexed = 0;
   let withTtl = 0;
@@ -236,7 +236,7 @@ function readKeyspaces(image: ReadonlyMap<string, Uint8Array>): Map<number, Foun
     const key = latin1Bytes(name);
     const keyView = new DataView(key.buffer, key.byteOffset);
     const view = new DataView(value.buffer, value.byteOffset, value.length);
-    const { space, database } = owners.get(keyView.getUint32(0)) ?? { space: keyView.getUint32(0), database: 0 };
+    const { keyspace, database } = owners.get(keyView.getUint32(0)) ?? { keyspace: keyView.getUint32(0), database: 0 };
     switch (key[PREFIX_BYTES - 1]) {
       case PRIMARY: {
         const isIndexed = ((value[1] as number) & EXPIRES) !== 0;
@@ -247,29 +247,29 @@ function readKeyspaces(image: ReadonlyMap<string, Uint8Array>): Map<number, Foun
         const slot = inDatabase(database, keyView.getUint16(4) as Slot);
         const key_ = `${slot} ${name.slice(PREFIX_BYTES)}`;
         const nextExpiryMs = nextFieldExpiryOf(value[0] as number, payload);
-        spaceAt(space).rows.set(key_, { slot, version, payload, isIndexed, expires, expiresAtMs, nextExpiryMs });
-        if (value[0] !== STRING) spaceAt(space).pages.addHeadRow(slot, key_, payload);
+        spaceAt(keyspace).rows.set(key_, { slot, version, payload, isIndexed, expires, expiresAtMs, nextExpiryMs });
+        if (value[0] !== STRING) spaceAt(keyspace).pages.addHeadRow(slot, key_, payload);
         break;
       }
       case PAGE: {
         const slot = inDatabase(database, (keyView.getUint16(4) - SLOT_COUNT) as Slot);
-        spaceAt(space).pages.addPageRow(slot, key.subarray(PREFIX_BYTES), value.subarray(HEADER_BYTES, -CRC_BYTES));
+        spaceAt(keyspace).pages.addPageRow(slot, key.subarray(PREFIX_BYTES), value.subarray(HEADER_BYTES, -CRC_BYTES));
         break;
       }
       case SYSTEM:
-        readSystemRow(name.slice(PREFIX_BYTES), view, spaceAt(space));
+        readSystemRow(name.slice(PREFIX_BYTES), view, spaceAt(keyspace));
         break;
       case EXPIRY_INDEX:
       case FIELD_EXPIRY_INDEX: {
         const slot = inDatabase(database, keyView.getUint16(PREFIX_BYTES + 8) as Slot);
         const rowName = `${slot} ${name.slice(PREFIX_BYTES + 10)}`;
-        const { expiryIndex, fieldExpiryIndex } = spaceAt(space);
+        const { expiryIndex, fieldExpiryIndex } = spaceAt(keyspace);
         const index = key[PREFIX_BYTES - 1] === EXPIRY_INDEX ? expiryIndex : fieldExpiryIndex;
         index.add(indexEntryOf(Number(keyView.getBigUint64(PREFIX_BYTES)), rowName));
         break;
       }
       case APPLIED:
-        spaceAt(space).applied = Number(view.getBigUint64(0, true));
+        spaceAt(keyspace).applied = Number(view.getBigUint64(0, true));
         break;
       case SPACE:
         if (value[0] === LIVE && value.length === RECORD_BYTES)
@@ -281,19 +281,19 @@ function readKeyspaces(image: ReadonlyMap<string, Uint8Array>): Map<number, Foun
   return spaces;
 }
 
-function readSystemRow(name: string, value: DataView, space: FoundKeyspace): void {
+function readSystemRow(name: string, value: DataView, keyspace: FoundKeyspace): void {
   const number = (): number => Number(value.getBigUint64(0, true));
   if (name === POSITION) {
-    if (value.getUint8(0) === WITHIN_ENTRY) space.done = value.getUint16(value.byteLength - CRC_BYTES - 2, true);
-  } else if (name === "values") space.pages.nextId = number();
-  else if (name === "exclusive-ids") space.pages.firstExclusiveId = number();
-  else if (name.startsWith(EXPIRING)) space.expiring += number();
-  else if (name.startsWith(WITH_FIELD_TTLS)) space.withFieldTtls += number();
-  else readCounts(name, value, space.counts);
+    if (value.getUint8(0) === WITHIN_ENTRY) keyspace.done = value.getUint16(value.byteLength - CRC_BYTES - 2, true);
+  } else if (name === "values") keyspace.pages.nextId = number();
+  else if (name === "exclusive-ids") keyspace.pages.firstExclusiveId = number();
+  else if (name.startsWith(EXPIRING)) keyspace.expiring += number();
+  else if (name.startsWith(WITH_FIELD_TTLS)) keyspace.withFieldTtls += number();
+  else readCounts(name, value, keyspace.counts);
 }
 
 /** Maps the keyspace ids of databases other than 0 to their database and to their replica's keyspace of database 0. */
-function databaseOwners(image: ReadonlyMap<string, Uint8Array>): Map<number, { space: number; database: number }> {
+function databaseOwners(image: ReadonlyMap<string, Uint8Array>): Map<number, { keyspace: number; database: number }> {
   const firsts = new Map<number, number>();
   const others: { readonly id: number; readonly group: number; readonly database: number }[] = [];
   for (const [name, value] of image) {
@@ -303,7 +303,7 @@ function databaseOwners(image: ReadonlyMap<string, Uint8Array>): Map<number, { s
     if (value.length === RECORD_BYTES) firsts.set(group, id);
     else others.push({ id, group, database: value[RECORD_BYTES - CRC_BYTES] as number });
   }
-  return new Map(others.map(({ id, group, database }) => [id, { space: firsts.get(group) ?? id, database }]));
+  return new Map(others.map(({ id, group, database }) => [id, { keyspace: firsts.get(group) ?? id, database }]));
 }
 
 /** Key counts are numbered consecutively across all databases. */

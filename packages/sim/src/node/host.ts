@@ -6,7 +6,7 @@ import type { ClientSessionLimits, CommandLimits, SessionLimits } from "sherd/co
 import type { Node } from "sherd/core/node";
 import type { RaftCoreOptions } from "sherd/core/raft";
 import type { ClusterMap, LevelMarks, NodeInfo } from "sherd/core/replication/cluster";
-import type { ServerFacts } from "sherd/core/service/admin";
+import type { ServerInfo } from "sherd/core/service/admin";
 import { Connections } from "sherd/core/service/connection";
 import type { Store, StoreOptions } from "sherd/core/storage/store";
 import type { LogOptions } from "sherd/core/storage/wal";
@@ -60,7 +60,7 @@ export interface SimHostOptions {
 }
 
 /** Placeholder values for INFO, which simulated clients never send. */
-const FACTS: ServerFacts = {
+const FACTS: ServerInfo = {
   version: "0.0.0",
   processId: 1,
   system: "simulated",

@@ -70,12 +70,12 @@ function observeRun(name: string, run: Run, watcher: NodeWatcher): Run {
   /** The recordings of transactions that are suspended between two time slices. */
   const begun = new WeakMap<TransactionSlices, Watched>();
   return (context, slot, args) => {
-    const { parts } = context;
-    const known = parts?.progress === undefined ? undefined : begun.get(parts);
+    const { slices } = context;
+    const known = slices?.progress === undefined ? undefined : begun.get(slices);
     const seen = known ?? watched(context);
     const reply = run(seen.context, slot, args);
-    if (parts?.isStopped === true) {
-      begun.set(parts, seen);
+    if (slices?.isStopped === true) {
+      begun.set(slices, seen);
       return reply;
     }
     const { rows, changes } = seen;
@@ -89,7 +89,7 @@ function observeRun(name: string, run: Run, watcher: NodeWatcher): Run {
 }
 
 /** Records page writes, because replicas must agree on every page too. */
-function watchValues(values: CollectionPages, rows: string[]): CollectionPages {
+function watchPages(values: CollectionPages, rows: string[]): CollectionPages {
   return {
     page: (...place) => values.page(...place),
     peekPage: (...place) => values.peekPage(...place),
@@ -110,7 +110,7 @@ function watchValues(values: CollectionPages, rows: string[]): CollectionPages {
       rows.push(`cut ${slot} ${value} ${JSON.stringify(pages)}`);
       values.unlink(slot, value, pages);
     },
-    newValue: () => values.newValue(),
+    allocateValueId: () => values.allocateValueId(),
     random: () => values.random(),
     seeds: values.seeds,
   };
@@ -173,7 +173,7 @@ function watchContext(context: CommandContext, rows: string[], changes: RowChang
       context.change(moved);
     },
     isUnexpired: (expiresAtMs) => context.isUnexpired(expiresAtMs),
-    values: watchValues(context.values, rows),
+    pages: watchPages(context.pages, rows),
     accessCountOf: (key) => context.accessCountOf(key),
     slotIn: (database, slot) => context.slotIn(database, slot),
     lastSwapOf: (slot) => context.lastSwapOf(slot),
@@ -186,7 +186,7 @@ function watchContext(context: CommandContext, rows: string[], changes: RowChang
       return context.workLeft;
     },
     scripts: context.scripts,
-    parts: context.parts,
+    slices: context.slices,
   };
 }
 

@@ -36,13 +36,13 @@ class ObservedEvents implements RaftEvents {
     this.#watcher = watcher;
   }
 
-  onProposed(group: GroupId, ticket: number, term: Term, index: Index): void {
-    this.#events.onProposed(group, ticket, term, index);
+  onProposed(group: GroupId, proposalId: number, term: Term, index: Index): void {
+    this.#events.onProposed(group, proposalId, term, index);
   }
 
-  onDropped(group: GroupId, ticket: number, reason: DropReason): void {
+  onDropped(group: GroupId, proposalId: number, reason: DropReason): void {
     this.#watcher.onDropped(group);
-    this.#events.onDropped(group, ticket, reason);
+    this.#events.onDropped(group, proposalId, reason);
   }
 
   onMessage(group: GroupId, message: OutMessage): void {

@@ -31,7 +31,7 @@ abstract class Level3Client extends Caller {
       const group = node?.shardOf(keysSlot);
       const replica = group === undefined ? undefined : node?.replicaOf(group);
       if (replica?.leads !== true || replica.stateMachine.level < LEVEL_3) continue;
-      const rows = store?.keyspaces.find((space) => space.group === group)?.systemNames(Sessions.rowPrefix) ?? [];
+      const rows = store?.keyspaces.find((keyspace) => keyspace.group === group)?.systemNames(Sessions.rowPrefix) ?? [];
       this.#isJudged = true;
       return this.commands(rows.map((name) => name.slice(Sessions.rowPrefix.length)));
     }

@@ -192,7 +192,7 @@ class KeyspaceCheck {
     const walk = new TreeCheck((pages) => this.#read(slot, id, pages));
     if (hasClaimPage(row.payload)) walk.pages += 1;
     try {
-      for (const { page, members, leaf } of trees) await walk.tree(page, leaf, members);
+      for (const { page, elementCount, leaf } of trees) await walk.tree(page, leaf, elementCount);
     } catch (error) {
       if (!(error instanceof CorruptValue)) throw error;
       this.#report({ space: this.#space, slot, key, what: error.message });
@@ -307,9 +307,9 @@ class TreeCheck {
       const childPage = below[at] as Uint8Array;
       const found = inspectPage(childPage).level === level - 1 ? await this.#subtree(child.page, childPage) : -1;
       if (found < 0) throw new CorruptValue(`its page ${child.page} is not one tree level below page ${number}`);
-      if (found !== child.members) {
+      if (found !== child.elementCount) {
         throw new CorruptValue(
-          `page ${number} records ${child.members} elements for page ${child.page}, which has ${found}`,
+          `page ${number} records ${child.elementCount} elements for page ${child.page}, which has ${found}`,
         );
       }
       sum += found;

@@ -143,7 +143,7 @@ export class Node implements NodeApi {
   }
 
   warnRateLimited(key: string, message: string, fields: Readonly<Record<string, unknown>>): void {
-    this.components.complaints.log(this.env.monotonicMs(), "warn", key, message, fields);
+    this.components.warnings.log(this.env.monotonicMs(), "warn", key, message, fields);
   }
 
   // --- The event loop

@@ -63,9 +63,9 @@ export function openNode(
 function dropRemoved({ log, store }: OpenNodeOptions, removed: readonly Keyspace[], done: () => void): void {
   let left = removed.length;
   if (left === 0) return done();
-  for (const space of removed) {
-    log.remove(space.group, () =>
-      store.dropKeyspace(space, () => {
+  for (const keyspace of removed) {
+    log.remove(keyspace.group, () =>
+      store.dropKeyspace(keyspace, () => {
         left -= 1;
         if (left === 0) done();
       }),
@@ -122,22 +122,22 @@ function recover(node: Node, options: OpenNodeOptions, ready: (node: Node) => vo
   const finish = (): void => {
     if (started && resets === 0) ready(node);
   };
-  for (const space of store.keyspaces) {
-    const recovered = log.recovered.get(space.group);
-    const applied = openApplied(space, recovered, options.map);
-    const plan = recoverGroup(space.group, recovered, applied);
+  for (const keyspace of store.keyspaces) {
+    const recovered = log.recovered.get(keyspace.group);
+    const applied = openApplied(keyspace, recovered, options.map);
+    const plan = recoverGroup(keyspace.group, recovered, applied);
     if (plan.reset) {
       resets += 1;
-      log.reset(space.group, plan.truncated.index, plan.truncated.term, plan.hardState, () => {
+      log.reset(keyspace.group, plan.truncated.index, plan.truncated.term, plan.hardState, () => {
         resets -= 1;
         finish();
       });
     }
-    const start = groupStart(space, applied, plan, options);
-    if (!options.bootstrapped && isUntouched(start)) bootstrapBarrier.wait(() => host.open(space, start));
-    else host.open(space, start);
-    const kept = keptAfter(space);
-    if (kept !== undefined && plan.truncated.index > kept) node.replicaOf(space.group)?.stopVoting();
+    const start = groupStart(keyspace, applied, plan, options);
+    if (!options.bootstrapped && isUntouched(start)) bootstrapBarrier.wait(() => host.open(keyspace, start));
+    else host.open(keyspace, start);
+    const kept = keptAfter(keyspace);
+    if (kept !== undefined && plan.truncated.index > kept) node.replicaOf(keyspace.group)?.stopVoting();
   }
   const { missingNodes } = bootstrapBarrier;
   if (missingNodes.length > 0) {
@@ -154,21 +154,21 @@ function recover(node: Node, options: OpenNodeOptions, ready: (node: Node) => vo
  * entries in between are lost. The rows are then discarded as corrupt, and the replica continues as a voter from the
  * position in its log. The rows of a group's only replica are never discarded: the error is thrown instead.
  */
-function openApplied(space: Keyspace, log: RecoveredGroup | undefined, map: ClusterMap): AppliedState {
-  const read = (): AppliedState => AppliedState.read((name) => space.system(name));
-  const lost = space.corruption !== undefined && keptAfter(space) === undefined;
+function openApplied(keyspace: Keyspace, log: RecoveredGroup | undefined, map: ClusterMap): AppliedState {
+  const read = (): AppliedState => AppliedState.read((name) => keyspace.system(name));
+  const lost = keyspace.corruption !== undefined && keptAfter(keyspace) === undefined;
   if (log === undefined) {
     // Without a log, there is no record of how the replica voted.
-    if (lost) throw space.corruption;
+    if (lost) throw keyspace.corruption;
     return read();
   }
   const known = lost ? undefined : read();
   if (known !== undefined && log.truncated.index <= known.index) return known;
-  const voters = membersOf(map, space.group).map(({ replica }) => replica);
-  const error = known === undefined ? space.corruption : logGapError(space, known, log);
+  const voters = membersOf(map, keyspace.group).map(({ replica }) => replica);
+  const error = known === undefined ? keyspace.corruption : logGapError(keyspace, known, log);
   // Keep the only copy, because some of it may still be readable.
   if ((known?.confState.voters ?? voters).length === 1) throw error;
-  space.discardRows(error as SherdError);
+  keyspace.discardRows(error as SherdError);
   const position = positionWithoutRows(log);
   const confState = known?.confState ?? {
     voters,
@@ -177,8 +177,8 @@ function openApplied(space: Keyspace, log: RecoveredGroup | undefined, map: Clus
     learnersNext: [],
     autoLeave: false,
   };
-  putVoteOnlyRows(space, position, confState, known?.logTimeMs ?? 0, log.truncated.index);
-  space.applied(position.index);
+  putVoteOnlyRows(keyspace, position, confState, known?.logTimeMs ?? 0, log.truncated.index);
+  keyspace.applied(position.index);
   return read();
 }
 
@@ -194,17 +194,17 @@ function isUntouched({ hardState, applied, last }: GroupStart): boolean {
 }
 
 function groupStart(
-  space: Keyspace,
+  keyspace: Keyspace,
   applied: AppliedState,
   plan: ReturnType<typeof recoverGroup>,
   options: OpenNodeOptions,
 ): GroupStart {
   const firstUnapplied: Index = index(applied.index + 1);
   const entries =
-    plan.last >= firstUnapplied ? options.log.readNow(space.group, firstUnapplied, index(plan.last + 1)) : [];
+    plan.last >= firstUnapplied ? options.log.readNow(keyspace.group, firstUnapplied, index(plan.last + 1)) : [];
   return {
-    group: space.group,
-    replica: space.replica,
+    group: keyspace.group,
+    replica: keyspace.replica,
     hardState: plan.hardState,
     confState: applied.confState,
     applied: applied.index,

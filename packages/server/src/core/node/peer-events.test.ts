@@ -28,7 +28,7 @@ beforeEach(() => {
   const replica = { group: GROUP, id: replicaId(7), stopped: undefined, transfers: { receive: take } };
   const deps = {
     env: { requestIteration: () => {}, monotonicMs: () => 0 },
-    complaints: { log: () => (warned += 1) },
+    warnings: { log: () => (warned += 1) },
     raft: { step: take },
     requests: { onForward: take, onReply: take },
     map: { receive: take, sendTo: take },

@@ -27,7 +27,7 @@ export interface PeerEventsDependencies {
   readonly broadcast: Broadcast;
   readonly members: MembershipController;
   readonly replicas: ReadonlyMap<GroupId, Replica>;
-  readonly complaints: RateLimitedLog;
+  readonly warnings: RateLimitedLog;
 }
 
 /**
@@ -82,9 +82,9 @@ export class PeerEvents implements PeerLinksHandler {
     try {
       return decodeMessage(bytes);
     } catch (error) {
-      const { complaints, env } = this.#deps;
+      const { warnings, env } = this.#deps;
       const fields = { from, detail: String(error) };
-      complaints.log(env.monotonicMs(), "warn", `malformed ${from}`, "dropped a malformed message from a peer", fields);
+      warnings.log(env.monotonicMs(), "warn", `malformed ${from}`, "dropped a malformed message from a peer", fields);
       return undefined;
     }
   }
@@ -106,7 +106,7 @@ export class PeerEvents implements PeerLinksHandler {
       case MessageTag.forward:
         return deps.requests.onForward(from, message.forward);
       case MessageTag.forwardReply:
-        return deps.requests.onReply(message.answer);
+        return deps.requests.onReply(message.reply);
       case MessageTag.hints:
         deps.map.peerHas(from, message.hints.mapVersion);
         deps.upgrade.heard(from, message.hints.levels);

@@ -29,12 +29,12 @@ export class RaftEventRouter implements RaftEvents {
     this.#deps = deps;
   }
 
-  onProposed(group: GroupId, ticket: number, term: Term, index: Index): void {
-    this.#deps.replicas.get(group)?.onProposed(ticket, term, index);
+  onProposed(group: GroupId, proposalId: number, term: Term, index: Index): void {
+    this.#deps.replicas.get(group)?.onProposed(proposalId, term, index);
   }
 
-  onDropped(group: GroupId, ticket: number, reason: DropReason): void {
-    this.#deps.replicas.get(group)?.onDropped(ticket, reason);
+  onDropped(group: GroupId, proposalId: number, reason: DropReason): void {
+    this.#deps.replicas.get(group)?.onDropped(proposalId, reason);
   }
 
   onMessage(group: GroupId, message: OutMessage): void {

@@ -35,8 +35,8 @@ interface ProgressDependencies {
  */
 export function createProgressCommand(deps: ProgressDependencies): CommandSpec {
   return defineInternalCommand({
-    name: "replicas.holding",
-    opcode: Opcode.holding,
+    name: "replication.progress",
+    opcode: Opcode.replicationProgress,
     level: 1,
     arity: 1,
     flags: ["readonly"],

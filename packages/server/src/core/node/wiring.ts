@@ -28,7 +28,7 @@ import { WriteCosts } from "./write-costs.ts";
 export interface NodeComponents {
   readonly map: LocalMap;
   readonly replicas: ReadonlyMap<GroupId, Replica>;
-  readonly complaints: RateLimitedLog;
+  readonly warnings: RateLimitedLog;
   readonly admission: AdmissionControl;
   readonly writeCosts: WriteCosts;
   readonly progressCommand: CommandSpec;
@@ -55,7 +55,7 @@ export function wireNode(options: NodeOptions): NodeComponents {
   const map = new LocalMap(self, options.map, links);
   const replicas = new Map<GroupId, Replica>();
   const persists = new Map<GroupId, PersistQueue>();
-  const complaints = new RateLimitedLog(env);
+  const warnings = new RateLimitedLog(env);
   const admission = new AdmissionControl({ env, store }, options.admissionLimits);
   const numbers = new UniqueNumbers(self.bootCounter);
   const base = {
@@ -69,7 +69,7 @@ export function wireNode(options: NodeOptions): NodeComponents {
     map,
     replicas,
     persists,
-    complaints,
+    warnings,
     admission,
     numbers,
   };
@@ -90,7 +90,7 @@ export function wireNode(options: NodeOptions): NodeComponents {
   const upgrade = new Upgrade(base, levels);
   const hints = new LeaderHints({ ...base, upgrade }, onLeaderChange);
   const leadership = new Leadership({ ...base, hints });
-  const requests: Requests = new Requests({ ...base, hints, upgrade }, commandOf, complaints);
+  const requests: Requests = new Requests({ ...base, hints, upgrade }, commandOf, warnings);
   const broadcast = new Broadcast(base);
   const mapChanges: MapChanges = new MapChanges(self, { ...base, hints, requests });
   const members = new MembershipController({

@@ -121,19 +121,19 @@ export class WasmRaftCore implements RaftCore {
     this.#idleTicks.delete(group);
   }
 
-  propose(group: GroupId, ticket: number, data: Uint8Array): void {
+  propose(group: GroupId, proposalId: number, data: Uint8Array): void {
     // raft-rs does not count an empty entry against its limits, and a new leader uses one as its no-op entry.
     assert(data.length > 0, "a proposal is not empty");
     const large = this.#payloads.isLarge(data.length);
     const out = this.#command(large ? Command.proposeKept : Command.propose, group);
-    out.u64(ticket);
+    out.u64(proposalId);
     if (large) this.#writeKept(out, data);
     else out.block(data);
   }
 
-  proposeConfChange(group: GroupId, ticket: number, change: Uint8Array): void {
+  proposeConfChange(group: GroupId, proposalId: number, change: Uint8Array): void {
     const out = this.#command(Command.proposeConfChange, group);
-    out.u64(ticket);
+    out.u64(proposalId);
     out.block(change);
   }
 

@@ -177,7 +177,7 @@ class World extends Cluster {
 
   #act(what: Action, replica: Replica): void {
     const { core } = replica;
-    const ticket = ++this.#next;
+    const proposalId = ++this.#next;
     switch (what.kind) {
       case "tick":
         core.tick(GROUP);
@@ -196,11 +196,11 @@ class World extends Cluster {
         this.crash(replica.id);
         return;
       case "propose":
-        core.propose(GROUP, ticket, utf8Bytes(`p${ticket}`));
+        core.propose(GROUP, proposalId, utf8Bytes(`p${proposalId}`));
         break;
       case "read":
-        this.judge.readBegins(ticket);
-        core.readIndex(GROUP, ticket);
+        this.judge.readBegins(proposalId);
+        core.readIndex(GROUP, proposalId);
         break;
       case "campaign":
         core.campaign(GROUP);
@@ -213,7 +213,7 @@ class World extends Cluster {
         break;
       default: {
         const kind = ({ learner: "addLearner", voter: "addVoter", remove: "remove" } as const)[what.kind];
-        core.proposeConfChange(GROUP, ticket, encodeConfChange([{ kind, replica: replicaId(what.other) }]));
+        core.proposeConfChange(GROUP, proposalId, encodeConfChange([{ kind, replica: replicaId(what.other) }]));
       }
     }
     replica.run();

@@ -125,8 +125,8 @@ export interface OutMessage {
 
 export interface RaftEvents {
   /** The proposal was appended to the log. It is not committed yet, and another leader may still overwrite it. */
-  onProposed(group: GroupId, ticket: number, term: Term, index: Index): void;
-  onDropped(group: GroupId, ticket: number, reason: DropReason): void;
+  onProposed(group: GroupId, proposalId: number, term: Term, index: Index): void;
+  onDropped(group: GroupId, proposalId: number, reason: DropReason): void;
   /**
    * The message may be sent immediately. For a snapshot message, the caller must send the snapshot's rows with it, and
    * then call `reportSnapshot`.
@@ -221,12 +221,12 @@ export interface RaftCore {
    * Proposes an entry. If this replica is not the leader, `onDropped` follows; proposals are never forwarded. `data`
    * must not be empty, and the caller must never modify it.
    */
-  propose(group: GroupId, ticket: number, data: Uint8Array): void;
+  propose(group: GroupId, proposalId: number, data: Uint8Array): void;
   /**
    * Proposes an `eraftpb.ConfChangeV2` made by `encodeConfChange` or `leaveJoint`. The caller does not have to propose
    * leaving an auto-leave joint configuration. The current leader does that, and so does any later leader.
    */
-  proposeConfChange(group: GroupId, ticket: number, change: Uint8Array): void;
+  proposeConfChange(group: GroupId, proposalId: number, change: Uint8Array): void;
   /** Starts a ReadIndex round. `context` must be unique within the group for the lifetime of this Raft core. */
   readIndex(group: GroupId, context: number): void;
   /**

@@ -78,11 +78,11 @@ export class Link {
   }
 
   /** Logs a warning if the queue has dropped messages since the last call. */
-  logDropped(complaints: RateLimitedLog, nowMs: number, peer: string | undefined): void {
+  logDropped(warnings: RateLimitedLog, nowMs: number, peer: string | undefined): void {
     if (this.droppedMessages === 0) return;
     const fields = { peer, queuedBytes: this.queue.bytes, messages: this.droppedMessages };
     const what = "messages to a peer that reads too slowly were dropped";
-    complaints.log(nowMs, "warn", `queue ${this.node}`, what, fields);
+    warnings.log(nowMs, "warn", `queue ${this.node}`, what, fields);
     this.droppedMessages = 0;
   }
 

@@ -50,7 +50,7 @@ class PeerNetwork implements Peers, StreamOwner {
   /** Time counted in ticks, so a stall of this process does not make peers look silent. */
   #nowMs = 0;
   #closed = false;
-  readonly #complaints: RateLimitedLog;
+  readonly #warnings: RateLimitedLog;
   readonly #count = newCounts();
 
   constructor(env: Env, network: Network, disk: PeersDisk, options: PeersOptions, handler: PeersHandler) {
@@ -63,7 +63,7 @@ class PeerNetwork implements Peers, StreamOwner {
     this.#selfInfo = { id, name, addresses, bootCounter, directory };
     this.#registry = new PeerRegistry(env, disk, self, (node) => this.#members.has(node) || this.#links.has(node));
     this.#seeds = new Seeds(env, options.seeds);
-    this.#complaints = new RateLimitedLog(env);
+    this.#warnings = new RateLimitedLog(env);
     this.#clusterIds = new ClusterIdCheck(options.map);
     this.#validator = new HandshakeValidator(
       this.#clusterIds,
@@ -174,7 +174,7 @@ class PeerNetwork implements Peers, StreamOwner {
   }
 
   #tickLink(link: Link): void {
-    link.logDropped(this.#complaints, this.#nowMs, this.#registry.get(link.node)?.name);
+    link.logDropped(this.#warnings, this.#nowMs, this.#registry.get(link.node)?.name);
     link.sendGossipAndPing(this.#registry, this.#nowMs);
     if (link.outgoing === undefined && !this.#wanted(link)) this.#links.delete(link.node);
   }
@@ -318,7 +318,7 @@ class PeerNetwork implements Peers, StreamOwner {
   /** Sends this node's hello without accepting the sender. The sender validates the hello and closes the stream. */
   #replyWithoutAccepting(stream: PeerStream, { id, name }: NodeInfo, why: string): void {
     const fields = { node: name, remote: stream.remote };
-    this.#complaints.log(this.#nowMs, "warn", `apart ${id}`, `a node is not accepted as a peer: ${why}`, fields);
+    this.#warnings.log(this.#nowMs, "warn", `apart ${id}`, `a node is not accepted as a peer: ${why}`, fields);
     if (stream.target === undefined) this.#sendHello(stream, id);
     else this.#drop(stream, "failed");
   }
@@ -460,7 +460,7 @@ class PeerNetwork implements Peers, StreamOwner {
     if (learned === "conflict") {
       const fields = { node: node.id, known: this.#registry.get(node.id)?.directory, heard: node.directory };
       const what = "peers report different data directories for the same node";
-      this.#complaints.log(this.#nowMs, "error", `conflict ${node.id}`, what, fields);
+      this.#warnings.log(this.#nowMs, "error", `conflict ${node.id}`, what, fields);
     } else if (learned === "news") {
       this.#follow(node.id);
       this.#handler.onAddresses?.(this.#registry.get(node.id) as NodeInfo);
@@ -490,7 +490,7 @@ class PeerNetwork implements Peers, StreamOwner {
   // --- rate-limited logging
 
   #logError(code: ErrorCode, stream: PeerStream, detail: string): void {
-    this.#complaints.log(this.#nowMs, "error", `${code} ${stream.remote}`, new SherdError(code, detail).message, {
+    this.#warnings.log(this.#nowMs, "error", `${code} ${stream.remote}`, new SherdError(code, detail).message, {
       remote: stream.remote,
     });
   }

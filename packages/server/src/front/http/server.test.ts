@@ -84,7 +84,7 @@ test("a failure to collect metrics gives a 500 and a warning in the node's log",
       500,
       "the metrics could not be collected; see the node's log\n",
     ]);
-    expect(node.complaints).toMatchObject([{ key: "metrics", error: "Error: a collector threw" }]);
+    expect(node.warnings).toMatchObject([{ key: "metrics", error: "Error: a collector threw" }]);
     expect((await fetch(`http://127.0.0.1:${other.port}/healthz`)).status).toBe(200);
   } finally {
     await other.close();

@@ -37,7 +37,7 @@ export const STORAGE: readonly MetricDefinition[] = [
   gauge(
     "sherd_store_filters_bytes",
     "Size of the in-memory key index, which tells for which keys the storage engine has to be read.",
-    ({ node }) => node.store.filtersBytes,
+    ({ node }) => node.store.keyIndexBytes,
   ),
   counter("sherd_cache_hits_total", "Row reads that were served from memory.", ({ node }) => node.store.cacheHits),
   counter("sherd_cache_misses_total", "Rows read from the storage engine.", ({ node }) => node.store.cacheMisses),

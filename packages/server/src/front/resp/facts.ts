@@ -1,6 +1,6 @@
 import { arch, release, totalmem, type } from "node:os";
 import { performance } from "node:perf_hooks";
-import type { DebugCommand, ServerFacts } from "../../core/service/admin/index.ts";
+import type { DebugCommand, ServerInfo } from "../../core/service/admin/index.ts";
 import { memoryBytes } from "../../platform/memory.ts";
 import { platformSecrets } from "../../platform/secrets.ts";
 
@@ -11,7 +11,7 @@ export interface ProcessSettings {
 }
 
 /** Returns the information about this process that INFO reports. */
-export const processFacts = (version: string, settings: ProcessSettings = {}): ServerFacts => ({
+export const processFacts = (version: string, settings: ProcessSettings = {}): ServerInfo => ({
   version,
   processId: process.pid,
   system: `${type()} ${release()} ${arch()}`,

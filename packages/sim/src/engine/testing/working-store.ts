@@ -29,7 +29,7 @@ export class WorkingStore {
   error: SherdError | Error | undefined;
   readonly #storage: LevelStorage;
   #store: Store | undefined;
-  #space: Keyspace | undefined;
+  #keyspace: Keyspace | undefined;
 
   /** Without `directTableBytesMin`, all batches go through LevelDB's log. */
   constructor(seed: bigint, directTableBytesMin: number = Number.POSITIVE_INFINITY) {
@@ -56,7 +56,7 @@ export class WorkingStore {
         disk.crash(kind);
         this.#storage.crash(kind, logDamaged());
         this.#store = undefined;
-        this.#space = undefined;
+        this.#keyspace = undefined;
       },
       mayEnd: (error) => {
         this.error = error;
@@ -91,16 +91,16 @@ export class WorkingStore {
   #find(): void {
     const store = this.#store;
     if (store === undefined) return;
-    this.#space = store.keyspaces[0];
-    if (this.#space === undefined) {
+    this.#keyspace = store.keyspaces[0];
+    if (this.#keyspace === undefined) {
       this.process.run(() =>
-        store.createKeyspace(groupId(1), replicaId(1), new Map(), (space) =>
-          store.flushToTables(() => (this.#space = space)),
+        store.createKeyspace(groupId(1), replicaId(1), new Map(), (keyspace) =>
+          store.flushToTables(() => (this.#keyspace = keyspace)),
         ),
       );
-      this.wait(() => this.#space !== undefined);
+      this.wait(() => this.#keyspace !== undefined);
     }
-    const space = this.#space;
+    const space = this.#keyspace;
     space?.setOwner({
       hasRows: true,
       isOnlyCopy: false,
@@ -117,7 +117,7 @@ export class WorkingStore {
 
   /** The recovered state of the keyspace, or undefined if the process has exited. */
   get found(): { readonly applied: number; readonly at: string | undefined; readonly rows: State } | undefined {
-    const space = this.#space;
+    const space = this.#keyspace;
     if (space === undefined) return undefined;
     let pins: Pins | undefined;
     const keys = KEYS.map((key) => ({ slot: slotOf(key), key }));
@@ -147,16 +147,16 @@ export class WorkingStore {
     const state = new Map(this.states.at(-1));
     const version = this.states.length;
     this.process.run(() => {
-      const space = this.#space as Keyspace;
+      const keyspace = this.#keyspace as Keyspace;
       for (let changes = 1 + random.below(8); changes > 0; changes -= 1) {
         const key = random.pick(KEYS);
         if (random.chance(0.2)) {
           state.delete(key);
-          space.delete(slotOf(key), latin1Bytes(key));
+          keyspace.delete(slotOf(key), latin1Bytes(key));
         } else {
           const value = `${version}:${"v".repeat(random.below(3_000))}${random.u32()}`;
           state.set(key, value);
-          space.put(slotOf(key), latin1Bytes(key), {
+          keyspace.put(slotOf(key), latin1Bytes(key), {
             kind: RowKind.string,
             version,
             expiresAtMs: 0,
@@ -165,7 +165,7 @@ export class WorkingStore {
         }
       }
       this.states.push(state);
-      space.applied(index(version));
+      keyspace.applied(index(version));
     });
   }
 

@@ -84,7 +84,7 @@ class Rows implements CommandContext {
   change(): void {
     throw new Error("no command of these tests moves a row");
   }
-  readonly values = undefined as never;
+  readonly pages = undefined as never;
   accessCountOf(): number {
     return 0;
   }

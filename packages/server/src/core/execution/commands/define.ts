@@ -22,7 +22,14 @@ export type ShardCommand = ClientCommand &
   KeyLayout &
   Mandatory<"complexity" | "opcode" | "keyUses" | "replies" | "run"> &
   Optional<
-    "levelWith" | "shownFlags" | "hidesKeys" | "blocks" | "check" | "checkFromLevel3" | "cost" | "isReplyOwn"
+    | "levelWith"
+    | "shownFlags"
+    | "hasUndeclaredKeys"
+    | "blocks"
+    | "check"
+    | "checkFromLevel3"
+    | "cost"
+    | "isReplySelfContained"
   > & {
     readonly level: FixedLevel;
     /**
@@ -45,7 +52,9 @@ export type CommandDeclaration = ShardCommand | NodeCommand;
 
 /** A command that nodes send to shards. Clients cannot name it, so it has no documentation and no ACL category. */
 export type InternalCommand = Mandatory<"name" | "opcode" | "arity" | "flags" | "keys"> &
-  Optional<"keysIn" | "hidesKeys" | "commandsIn" | "check" | "run" | "isOnCollection"> & { readonly level: FixedLevel };
+  Optional<"keysIn" | "hasUndeclaredKeys" | "commandsIn" | "check" | "run" | "isOnCollection"> & {
+    readonly level: FixedLevel;
+  };
 
 /** Declares the commands of one family. `table.ts` must list the result. */
 export const defineCommands = (family: FamilyName, declarations: readonly CommandDeclaration[]): CommandSpec[] =>
@@ -89,7 +98,8 @@ function defineShardCommand(family: FamilyName, { parse, ...fields }: ShardComma
     ...(FAMILIES[family].isCollection === true && {
       run: abortable(fields.run),
       isOnCollection: true,
-      isReplyOwn: fields.isReplyOwn ?? fields.replies.every((type) => REPLIES_WITHOUT_BYTES.includes(type)),
+      isReplySelfContained:
+        fields.isReplySelfContained ?? fields.replies.every((type) => REPLIES_WITHOUT_BYTES.includes(type)),
     }),
   });
 }
@@ -119,7 +129,7 @@ function createSpec(fields: Mandatory<"name" | "family" | "arity" | "flags"> & P
     keyCount: fields.keyCount,
     keyWord: fields.keyWord,
     keyUses: fields.keyUses ?? [],
-    hidesKeys: fields.hidesKeys,
+    hasUndeclaredKeys: fields.hasUndeclaredKeys,
     channels: fields.channels,
     replies: fields.replies ?? [],
     cost: { values, workAtMost, growth },
@@ -131,7 +141,7 @@ function createSpec(fields: Mandatory<"name" | "family" | "arity" | "flags"> & P
     check: fields.check,
     checkFromLevel3: fields.checkFromLevel3,
     run: fields.run,
-    isReplyOwn: fields.isReplyOwn,
+    isReplySelfContained: fields.isReplySelfContained,
     isOnCollection: fields.isOnCollection,
   } satisfies Record<keyof CommandSpec, unknown> as CommandSpec;
 }

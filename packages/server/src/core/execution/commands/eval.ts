@@ -56,7 +56,9 @@ function run(
   });
 }
 
-const scriptCommand = (kind: Kind): KeyLayout & Pick<ShardCommand, "shownFlags" | "hidesKeys" | "check" | "run"> => ({
+const scriptCommand = (
+  kind: Kind,
+): KeyLayout & Pick<ShardCommand, "shownFlags" | "hasUndeclaredKeys" | "check" | "run"> => ({
   keys: NO_KEYS,
   keysIn: (args) => args.slice(2, keysEnd(args)),
   keyCount: 2,
@@ -68,7 +70,7 @@ const scriptCommand = (kind: Kind): KeyLayout & Pick<ShardCommand, "shownFlags" 
     "no_mandatory_keys",
     "movablekeys",
   ],
-  hidesKeys: true,
+  hasUndeclaredKeys: true,
   check,
   run: (context, slot, args) => run(kind, context, slot, args, undefined),
 });
@@ -158,7 +160,7 @@ export const scripts: {
   readonly load: CommandSpec;
   readonly flush: CommandSpec;
   readonly exists: CommandSpec;
-  readonly kept: CommandSpec;
+  readonly list: CommandSpec;
 } = {
   load: shard("script|load", 210, 2, true, (context, _, [text]) => context.scripts.load(text as Uint8Array)),
   flush: shard("script|flush", 211, 1, true, (context) => {
@@ -168,7 +170,7 @@ export const scripts: {
   exists: shard("script|exists", 212, -2, false, (context, _, args) =>
     array(args.map((sha) => integer(context.scripts.has(sha) ? 1 : 0))),
   ),
-  kept: shard("script|kept", 213, -1, false, (context, _, [behind]) => context.scripts.kept(behind)),
+  list: shard("script|kept", 213, -1, false, (context, _, [after]) => context.scripts.list(after)),
 };
 
 /**
@@ -188,7 +190,7 @@ function restricted(opcode: number, write: boolean): CommandSpec {
     flags: write ? ["write", "denyoom", "noscript"] : ["readonly", "noscript"],
     keys: NO_KEYS,
     keysIn: (args) => args.slice(4, 2 + keysEnd(args.slice(2))),
-    hidesKeys: true,
+    hasUndeclaredKeys: true,
     check: (args) => (kindOf(args) === undefined ? err("no such kind of script") : check(args.slice(2))),
     run: (context, slot, args) => {
       const kind = kindOf(args);

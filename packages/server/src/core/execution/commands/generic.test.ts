@@ -94,7 +94,7 @@ test("MEMORY USAGE counts the pages of a value, all or by samples", () => {
   rows.ask(`hset h ${members.join(" ")}`);
   rows.run("hset", "h", "long", "x".repeat(100_000));
   let bytes = 0;
-  for (const page of rows.values.pages.values()) bytes += page.length;
+  for (const page of rows.pages.pages.values()) bytes += page.length;
   const usage = (...more: string[]): number => Number(rows.ask(["memory usage h", ...more].join(" ")));
   const all = usage("samples", "0");
   expect(all).toBeGreaterThan(bytes);

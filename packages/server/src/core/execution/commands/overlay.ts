@@ -8,7 +8,7 @@ import {
   type Slot,
 } from "../../base/index.ts";
 import { type FoundKey, newRow, type Row, type RowHead } from "../../storage/store/index.ts";
-import { OverlayValues } from "./overlay-values.ts";
+import { OverlayPages } from "./overlay-pages.ts";
 import { slotFor } from "./slots.ts";
 import type { CommandContext, RowChange, Scripts, TransactionRows } from "./types.ts";
 
@@ -31,9 +31,9 @@ export class Overlay implements TransactionRows {
   readonly nowMs: number;
   readonly version: number;
   readonly level: Level;
-  readonly values: OverlayValues;
+  readonly pages: OverlayPages;
   readonly #under: CommandContext;
-  readonly own: Set<Uint8Array> = new Set();
+  readonly mutablePayloads: Set<Uint8Array> = new Set();
   /** Indexed by `#nameOf`. */
   readonly #changes: Map<string, Change> = new Map();
   /** Caches the last result of `#nameOf`, because a write usually follows a lookup of the same key. */
@@ -48,7 +48,7 @@ export class Overlay implements TransactionRows {
     this.nowMs = under.nowMs;
     this.version = under.version;
     this.level = under.level;
-    this.values = new OverlayValues(under);
+    this.pages = new OverlayPages(under);
   }
 
   /**
@@ -66,7 +66,7 @@ export class Overlay implements TransactionRows {
   get(slot: Slot, key: Uint8Array, toChange = false): Row | null | undefined {
     const changed = this.#changes.get(this.#nameOf(slot, key));
     if (changed === undefined) return this.#under.get(slot, key);
-    if (changed.row !== null && !toChange) this.own.delete(changed.row.payload);
+    if (changed.row !== null && !toChange) this.mutablePayloads.delete(changed.row.payload);
     return changed.row;
   }
 
@@ -89,7 +89,7 @@ export class Overlay implements TransactionRows {
     this.#under.charge(payload.length);
     // A payload that is a view of the log entry must be copied, because a later command may put it into a reply, which
     // outlives the entry. A payload with a buffer of its own is not such a view.
-    const isWhole = this.own.has(payload) || (payload.length >= COPIED_BYTES_MAX && hasOwnBuffer(payload));
+    const isWhole = this.mutablePayloads.has(payload) || (payload.length >= COPIED_BYTES_MAX && hasOwnBuffer(payload));
     this.#change(slot, key, isWhole ? row : newRow(row.kind, row.expiresAtMs, row.version, pieces.copy(payload)));
   }
 
@@ -97,7 +97,7 @@ export class Overlay implements TransactionRows {
     const name = this.#nameOf(slot, key);
     const known = this.#changes.get(name);
     const before = known?.row?.payload;
-    if (before !== undefined && before !== row?.payload) this.own.delete(before);
+    if (before !== undefined && before !== row?.payload) this.mutablePayloads.delete(before);
     this.bytes += (row?.payload.length ?? 0) - (before?.length ?? 0);
     const isPut = row !== null || known?.isPut === true;
     // Blocked clients are served in the order in which keys received data, so an earlier DEL must not fix the key's
@@ -184,7 +184,7 @@ export class Overlay implements TransactionRows {
 
   commit(): void {
     const changes = [...this.#changes.values()];
-    this.values.commit(changes);
+    this.pages.commit(changes);
     this.#under.change(changes);
   }
 }

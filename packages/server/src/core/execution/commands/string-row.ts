@@ -27,10 +27,11 @@ export const growsTooLong = (bytes: number): Reply | undefined => (bytes > VALUE
  * owns is returned without copying.
  */
 export function toChange(context: CommandContext, row: Row | null, length: number): Uint8Array {
-  if (row !== null && row.payload.length === length && context.own?.has(row.payload) === true) return row.payload;
+  if (row !== null && row.payload.length === length && context.mutablePayloads?.has(row.payload) === true)
+    return row.payload;
   const payload = new Uint8Array(length);
   if (row !== null) payload.set(row.payload);
-  context.own?.add(payload);
+  context.mutablePayloads?.add(payload);
   return payload;
 }
 

@@ -34,7 +34,8 @@ export class CostAccumulator implements TransactionCosts {
   work = 0;
   moves = false;
   readonly values: ValueRead[] = [];
-  readonly others: { readonly most: (lengths: readonly number[]) => number; readonly at: readonly number[] }[] = [];
+  readonly others: { readonly workAtMost: (lengths: readonly number[]) => number; readonly at: readonly number[] }[] =
+    [];
 
   /** Pass `copies` if the arguments are short-lived. Otherwise views of the keys are kept. */
   constructor(copies = false) {
@@ -58,7 +59,7 @@ export class CostAccumulator implements TransactionCosts {
       for (const key of keys) this.#look(key, times);
     } else {
       const at = keys.map((key) => this.#look(key, 0));
-      if (most !== NO_WORK) this.others.push({ most, at });
+      if (most !== NO_WORK) this.others.push({ workAtMost: most, at });
     }
   }
 
@@ -80,6 +81,6 @@ export class CostAccumulator implements TransactionCosts {
 export function workAtMost({ work, values, others }: TransactionCosts, lengths: readonly number[]): number {
   let sum = work;
   for (let at = 0; at < values.length; at += 1) sum += (values[at] as ValueRead).work * (lengths[at] as number);
-  for (const { most, at } of others) sum += most(at.map((place) => lengths[place] as number));
+  for (const other of others) sum += other.workAtMost(other.at.map((place) => lengths[place] as number));
   return sum;
 }

@@ -121,8 +121,8 @@ function check(transaction: Transaction | undefined, writes: boolean): Reply | u
  * together.
  */
 function run(context: CommandContext, slot: Slot, transaction: Transaction): Reply | typeof NOT_RESIDENT {
-  const { parts } = context;
-  let progress = parts?.progress;
+  const { slices } = context;
+  let progress = slices?.progress;
   if (progress === undefined) {
     const found = isUnchanged(context, slot, transaction);
     if (found === false) return NIL_ARRAY;
@@ -131,8 +131,8 @@ function run(context: CommandContext, slot: Slot, transaction: Transaction): Rep
   }
   const { rows, items, left } = progress;
   for (progress.next ??= left.next(); progress.next.done !== true; progress.next = left.next()) {
-    if (parts?.stop(rows.workLeft) === true) {
-      parts.progress = progress;
+    if (slices?.stop(rows.workLeft) === true) {
+      slices.progress = progress;
       return NOT_RESIDENT;
     }
     const { spec, args, database } = progress.next.value;
@@ -147,7 +147,7 @@ function run(context: CommandContext, slot: Slot, transaction: Transaction): Rep
     if (progress.bytes > REPLY_BYTES_MAX) return REPLIES_TOO_LARGE;
     items.push(reply);
   }
-  if (!progress.isComplete || parts?.mayChange(rows.changes) === false) return NOT_RESIDENT;
+  if (!progress.isComplete || slices?.mayChange(rows.changes) === false) return NOT_RESIDENT;
   rows.commit();
   return { type: "array", items };
 }

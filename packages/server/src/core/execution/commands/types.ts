@@ -73,28 +73,28 @@ export interface RowChange {
 /** Access to the B+tree pages of large collections (see `storage/btree/`). Each page is stored as a row of its own. */
 export interface CollectionPages {
   /** Returns undefined if the page is not in memory. The handler must then return `NOT_RESIDENT`. */
-  page(slot: Slot, value: number, page: number): Uint8Array | undefined;
+  page(slot: Slot, valueId: number, page: number): Uint8Array | undefined;
   /** See `PagesAhead.peek`. */
-  peekPage(slot: Slot, value: number, page: number, bytes: number): Uint8Array | undefined;
+  peekPage(slot: Slot, valueId: number, page: number, bytes: number): Uint8Array | undefined;
   /**
    * Whether the page exists. Returns undefined if it must be fetched first. The look-up is not charged to the command.
    */
-  hasPage(slot: Slot, value: number, page: number): boolean | undefined;
+  hasPage(slot: Slot, valueId: number, page: number): boolean | undefined;
   /**
    * Reports that a collection's pages have been overwritten (see `btree/value-id.ts`). The caller must return
    * NOT_RESIDENT, and the command fails without effect.
    */
-  failOnLostPage(value: number): void;
+  failOnLostPage(valueId: number): void;
   /**
    * Writes a page, or deletes it if `bytes` is null. As with `CommandContext.put`, all reads must have succeeded first.
    */
-  putPage(slot: Slot, value: number, page: number, bytes: Uint8Array | null): void;
+  putPage(slot: Slot, valueId: number, page: number, bytes: Uint8Array | null): void;
   /** Works like `putPage`, for a small change to a page. */
-  editPage(slot: Slot, value: number, edit: PageEdit): void;
+  editPage(slot: Slot, valueId: number, edit: PageEdit): void;
   /** Unlinks pages from their collection. The garbage collector deletes them and their subtrees in the background. */
-  unlink(slot: Slot, value: number, pages: readonly UnlinkedPage[]): void;
+  unlink(slot: Slot, valueId: number, pages: readonly UnlinkedPage[]): void;
   /** Allocates an id that no collection has had before. */
-  newValue(): number;
+  allocateValueId(): number;
   /** Returns a random number in [0, 1). In a write, every replica gets the same number. */
   random(): number;
   /** The seeds for hashing members, which keep clients from choosing members that collide. */
@@ -109,7 +109,7 @@ export interface RowEdit {
   /** The number of written bytes that the command is charged for. */
   readonly bytes: number;
   /** Applies the change to a buffer that starts with the payload and is large enough for the result. */
-  applyInPlace(room: Uint8Array): void;
+  applyInPlace(buffer: Uint8Array): void;
 }
 
 /** A handler's view of its shard. Handlers run synchronously, one at a time. */
@@ -129,7 +129,7 @@ export interface CommandContext {
    * Payloads that earlier commands of the same transaction created and that nothing else refers to. These may be
    * changed in place. All other payloads are immutable and must be copied.
    */
-  readonly own?: Set<Uint8Array>;
+  readonly mutablePayloads?: Set<Uint8Array>;
   /** Works like `get`, but returns only the metadata, which can be in memory when the value is not. */
   head(slot: Slot, key: Uint8Array): RowHead | null | undefined;
   /**
@@ -162,7 +162,7 @@ export interface CommandContext {
    * by log time, and in a read also by the leader's clock.
    */
   isUnexpired(expiresAtMs: number): boolean;
-  readonly values: CollectionPages;
+  readonly pages: CollectionPages;
   latin1(bytes: Uint8Array): string;
   /** Translates the command's slot into the same slot of another database, given by the number that clients use. */
   slotIn(database: number, slot: Slot): Slot;
@@ -184,7 +184,7 @@ export interface CommandContext {
   /** The remaining budget of `charge`. */
   readonly workLeft: number;
   readonly scripts: Scripts;
-  readonly parts?: TransactionSlices | undefined;
+  readonly slices?: TransactionSlices | undefined;
   /**
    * Returns all keys that this shard has in the slot's database, in the same order on every replica. Only writes may
    * call this. Returns undefined if the keys are not in memory.
@@ -249,7 +249,7 @@ export interface Scripts {
   load(text: Uint8Array): Reply;
   has(sha: Uint8Array): boolean;
   /** Returns a batch of the scripts cached by `load`, each after its SHA-1. The batch starts after the given SHA-1. */
-  kept(behind: Uint8Array | undefined): Reply;
+  list(after: Uint8Array | undefined): Reply;
   clear(): void;
 }
 
@@ -295,16 +295,16 @@ export interface BlockingRequest {
   readonly kind: RowKind;
   readonly keys: readonly Uint8Array[];
   /** For streams, the condition that each key must meet (see `streams/blocking.ts`). */
-  readonly marks?: readonly Uint8Array[];
+  readonly keyConditions?: readonly Uint8Array[];
   /** 0 means no timeout. */
   readonly timeoutMs: number;
   /** The maximum number of elements that the command takes. */
-  readonly most: number;
+  readonly countMax: number;
   /**
-   * Returns the arguments with which the command takes up to `most` elements from `keys[at]` alone. The remaining
+   * Returns the arguments with which the command takes up to `countMax` elements from `keys[at]` alone. The remaining
    * elements have been promised to other blocked clients.
    */
-  readonly from: (at: number, most: number) => readonly Uint8Array[];
+  readonly from: (at: number, countMax: number) => readonly Uint8Array[];
   /**
    * A read that runs once before the command blocks. `then` uses its reply to rewrite the arguments, for example to
    * replace `$` in XREAD by the stream's last ID.
@@ -343,10 +343,13 @@ export interface TransactionCosts {
   readonly work: number;
   readonly values: readonly ValueRead[];
   /**
-   * The work that is not proportional to the lengths. Each `most` computes an upper bound from the lengths of the
+   * The work that is not proportional to the lengths. Each `workAtMost` computes an upper bound from the lengths of the
    * `values` at the indexes `at`.
    */
-  readonly others: readonly { readonly most: (lengths: readonly number[]) => number; readonly at: readonly number[] }[];
+  readonly others: readonly {
+    readonly workAtMost: (lengths: readonly number[]) => number;
+    readonly at: readonly number[];
+  }[];
   /** True if a command may copy or move a value to another key. */
   readonly moves: boolean;
 }
@@ -427,7 +430,7 @@ export interface CommandSpec {
   /** How the command uses each key, in order. The last item applies to all remaining keys. */
   readonly keyUses: readonly KeyUse[];
   /** True if the command may access keys that it does not declare, as a script does. */
-  readonly hidesKeys?: boolean;
+  readonly hasUndeclaredKeys?: boolean;
   readonly channels?: ChannelSpec;
   /** The types that a successful reply can have. It is empty for commands without keys. */
   readonly replies: readonly ReplyType[];
@@ -461,7 +464,7 @@ export interface CommandSpec {
    * True if the reply holds no references into page memory. Replies are sent later, so otherwise the next write must
    * copy the pages that this command read.
    */
-  readonly isReplyOwn?: boolean;
+  readonly isReplySelfContained?: boolean;
   /** True if the command works on a collection: a hash, list, set, sorted set or stream. */
   readonly isOnCollection?: boolean;
 }

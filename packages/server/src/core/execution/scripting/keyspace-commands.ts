@@ -65,7 +65,7 @@ export function runKeyspaceCommand(
       return withKeys(context, slot, isRead, (keys) => scan(context, slot, keys, args));
     case "randomkey":
       return withKeys(context, slot, isRead, (keys) => {
-        const drawn = keys[Math.floor(context.values.random() * keys.length)];
+        const drawn = keys[Math.floor(context.pages.random() * keys.length)];
         return drawn === undefined ? NIL : bulk(latin1Bytes(drawn.key));
       });
     default:

@@ -231,7 +231,7 @@ export class ShardScripts implements Scripts {
     return this.#texts.pin(script.sha, text) ? bulk(utf8Bytes(script.sha)) : SCRIPTS_FULL;
   }
 
-  kept(after: Uint8Array | undefined): Reply {
+  list(after: Uint8Array | undefined): Reply {
     const found = this.#texts.pinnedAfter(after === undefined ? "" : latin1(after).toLowerCase(), SCRIPT_PAGE_BYTES);
     return array(found.flatMap(([sha, text]) => [bulk(utf8Bytes(sha)), bulk(text)]));
   }

@@ -13,7 +13,7 @@ const scoreOf = (at: number): number => (at * 7_919) % ELEMENTS;
 function runCold(replica: Replica, log: Entries, line: string): { reply: string; restarts: number; pages: number } {
   replica.flush();
   replica.crash();
-  const fetch = vi.spyOn(replica.space, "fetch");
+  const fetch = vi.spyOn(replica.keyspace, "fetch");
   const reply = runLogged(replica, log, line);
   const keys = new Set(fetch.mock.calls.flatMap(([needs]) => needs.map(({ key }) => key)));
   return { reply, restarts: fetch.mock.calls.length, pages: keys.size };

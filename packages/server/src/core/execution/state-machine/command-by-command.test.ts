@@ -117,7 +117,7 @@ test("a command that nobody knows stops the replica behind those before it, whic
   const replica = new Replica(0);
   for (let tries = 0; tries < 2; tries += 1) {
     expect(() => replica.apply(log)).toThrow(SherdError);
-    replica.space.applied(replica.machine.applied.index);
+    replica.keyspace.applied(replica.machine.applied.index);
     replica.flush();
     replica.crash();
     expect(replica.machine.applied.commandsApplied).toBe(1);

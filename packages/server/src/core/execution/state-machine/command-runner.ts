@@ -36,7 +36,7 @@ export class CommandRunner {
     context.version = index * PLACES + position;
     context.seed = (index * PLACES + position) | 0;
     context.begin(limits);
-    context.values.isReplyOwn = spec.isReplyOwn === true;
+    context.pages.isReplySelfContained = spec.isReplySelfContained === true;
     scripts.begin(false);
     const { args } = command;
     const reply =

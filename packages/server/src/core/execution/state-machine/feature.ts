@@ -49,7 +49,7 @@ export interface SystemRowWriter {
 
 /** The state of a shard that all features share. */
 export interface ShardState {
-  readonly space: Keyspace;
+  readonly keyspace: Keyspace;
   readonly applied: AppliedState;
   readonly counts: KeyCounts;
   readonly context: RowContext;

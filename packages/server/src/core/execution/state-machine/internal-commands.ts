@@ -32,10 +32,10 @@ export const MAP_VERSION: CommandSpec = defineInternalCommand({
   keys: NO_KEYS,
 });
 export const TIME: CommandSpec = internal("time.entry", Opcode.time);
-export const EXPIRE_KEY: CommandSpec = internal("key.end", Opcode.expireKey, 1);
-export const EXPIRE_FIELDS: CommandSpec = internal("members.end", Opcode.expireFields, 1, 2);
+export const EXPIRE_KEY: CommandSpec = internal("key.expire", Opcode.expireKey, 1);
+export const EXPIRE_FIELDS: CommandSpec = internal("fields.expire", Opcode.expireFields, 1, 2);
 export const RAISE_LEVEL: CommandSpec = internal("level.raise", Opcode.level);
-export const COLLECT_PAGES: CommandSpec = internal("pages.clear", Opcode.collectPages);
+export const COLLECT_PAGES: CommandSpec = internal("pages.collect", Opcode.collectPages);
 export const SWAP: CommandSpec = internal("swap", Opcode.swap, 0, 2);
 export const FLUSH: CommandSpec = internal("flush", Opcode.flush);
 

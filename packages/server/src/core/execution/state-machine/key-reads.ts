@@ -124,7 +124,7 @@ const U32_MAX = 2 ** 32 - 1;
  * takes nothing of what it was offered. Without `leftMs` the client waits for ever.
  */
 export function encodeKeyWait(
-  { kind, keys, marks, most }: Pick<BlockingRequest, "kind" | "keys" | "marks" | "most">,
+  { kind, keys, keyConditions, countMax }: Pick<BlockingRequest, "kind" | "keys" | "keyConditions" | "countMax">,
   waitedMs: number,
   leftMs: number = U32_MAX,
 ): Uint8Array[] {
@@ -132,8 +132,11 @@ export function encodeKeyWait(
   out.u8(kind);
   out.u32(Math.min(U32_MAX, Math.max(0, Math.floor(waitedMs))));
   out.u32(Math.min(U32_MAX, Math.max(0, Math.ceil(leftMs))));
-  out.u32(Math.min(U32_MAX, most));
-  return [out.copy(), ...(marks === undefined ? keys : keys.flatMap((key, at) => [key, marks[at] as Uint8Array]))];
+  out.u32(Math.min(U32_MAX, countMax));
+  return [
+    out.copy(),
+    ...(keyConditions === undefined ? keys : keys.flatMap((key, at) => [key, keyConditions[at] as Uint8Array])),
+  ];
 }
 
 /** A key that a client is blocked on. */
@@ -148,7 +151,7 @@ export interface KeyWait {
   readonly kind: number;
   readonly waitedMs: number;
   readonly leftMs: number;
-  readonly most: number;
+  readonly countMax: number;
   readonly keys: readonly BlockingKey[];
 }
 
@@ -157,30 +160,31 @@ export interface KeyOffer {
   /** The index of that key among the keys of the request. */
   readonly at: number;
   /** How many of the key's elements this client may take. */
-  readonly most: number;
+  readonly countMax: number;
 }
 
-export const encodeKeyOffer = ({ at, most }: KeyOffer): Reply => array([integer(at), integer(Math.min(U32_MAX, most))]);
+export const encodeKeyOffer = ({ at, countMax }: KeyOffer): Reply =>
+  array([integer(at), integer(Math.min(U32_MAX, countMax))]);
 
 /** Returns undefined if no key is ready yet. */
 export function decodeKeyOffer(reply: Reply): KeyOffer | undefined {
-  const [at, most] = reply.type === "array" ? reply.items : [];
-  return at?.type === "integer" && most?.type === "integer"
-    ? { at: Number(at.value), most: Number(most.value) }
+  const [at, countMax] = reply.type === "array" ? reply.items : [];
+  return at?.type === "integer" && countMax?.type === "integer"
+    ? { at: Number(at.value), countMax: Number(countMax.value) }
     : undefined;
 }
 
 /** The caller must have checked the arguments with `keyReadFits`. */
 export function decodeKeyWait(given: Slot, [fields, ...keys]: readonly Uint8Array[]): KeyWait {
   const input = new ByteReader(fields as Uint8Array);
-  const [kind, waitedMs, leftMs, most] = [input.u8(), input.u32(), input.u32(), input.u32()];
+  const [kind, waitedMs, leftMs, countMax] = [input.u8(), input.u32(), input.u32(), input.u32()];
   const isMarked = kind === RowKind.stream;
   const wanted: BlockingKey[] = [];
   for (let at = 0; at < keys.length; at += isMarked ? 2 : 1) {
     const key = keys[at] as Uint8Array;
     wanted.push({ slot: slotFor(given, key), key, mark: isMarked ? keys[at + 1] : undefined });
   }
-  return { kind, waitedMs, leftMs, most, keys: wanted };
+  return { kind, waitedMs, leftMs, countMax, keys: wanted };
 }
 
 export const encodeKeyPageReply = ({ keys, examined, next }: KeyPageReply): Reply =>

@@ -34,8 +34,8 @@ export abstract class KeylessStateMachine implements StateMachine {
     changedSince: () => false,
   };
 
-  constructor(space: Keyspace) {
-    this.applied = AppliedState.read((name) => space.system(name));
+  constructor(keyspace: Keyspace) {
+    this.applied = AppliedState.read((name) => keyspace.system(name));
   }
 
   protected abstract read(spec: CommandSpec): Reply;

@@ -55,7 +55,7 @@ const firstBytes = (keys: readonly string[]): Command[] => keys.map((key) => com
 /** A replica's state on a store of its own: entries are applied as the replica does. */
 class Replica {
   readonly world: World = new World();
-  readonly space: Keyspace;
+  readonly keyspace: Keyspace;
   readonly machine: ShardStateMachine;
   /** Forgets all that is in the engine before each entry. */
   readonly #forgetful: boolean;
@@ -64,9 +64,9 @@ class Replica {
     this.#forgetful = forgetful;
     const store = this.world.open(forgetful ? 0 : 1024 * MIB);
     const system = initialSystemRows([replicaId(1)]);
-    this.space = this.world.get<Keyspace>((done) => store.createKeyspace(GROUP, replicaId(1), system, done));
-    this.machine = new ShardStateMachine(this.world.env, this.space, commandByOpcode);
-    this.space.setOwner({
+    this.keyspace = this.world.get<Keyspace>((done) => store.createKeyspace(GROUP, replicaId(1), system, done));
+    this.machine = new ShardStateMachine(this.world.env, this.keyspace, commandByOpcode);
+    this.keyspace.setOwner({
       hasRows: true,
       isOnlyCopy: false,
       onFreeze: () => this.machine.freeze(),
@@ -89,9 +89,9 @@ class Replica {
     const fetch = (rows: readonly RowNeed[]): Pins => {
       fetches += 1;
       expect(fetches).toBeLessThan(5);
-      return this.world.get<Pins>((done) => this.space.fetch(rows, done));
+      return this.world.get<Pins>((done) => this.keyspace.fetch(rows, done));
     };
-    applyEntry(this.machine, this.space, entry, { reply: (_, reply) => replies.push(reply) }, fetch);
+    applyEntry(this.machine, this.keyspace, entry, { reply: (_, reply) => replies.push(reply) }, fetch);
     return replies;
   }
 
@@ -104,7 +104,7 @@ class Replica {
         return reply;
       }
       const needs = this.machine.reads.missing;
-      pins.push(this.world.get<Pins>((done) => this.space.fetch(needs, done)));
+      pins.push(this.world.get<Pins>((done) => this.keyspace.fetch(needs, done)));
       expect(pins.length).toBeLessThan(5);
     }
   }

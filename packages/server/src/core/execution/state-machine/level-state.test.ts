@@ -15,7 +15,7 @@ const SET = commandByName(utf8Bytes("set")) as CommandSpec;
 /** A shard whose rows are all in memory; `level` is looked at when a command writes. */
 function world(system = initialSystemRows([replicaId(1)])) {
   const levels: number[] = [];
-  const space = {
+  const keyspace = {
     group: 1,
     system: (name: string) => system.get(name),
     systemNames: () => [],
@@ -26,7 +26,7 @@ function world(system = initialSystemRows([replicaId(1)])) {
     putSystem: (name: string, bytes: Uint8Array) => void system.set(name, bytes),
     deleteSystem: (name: string) => void system.delete(name),
   };
-  const machine = new ShardStateMachine({ latin1 } as unknown as Env, space as unknown as Keyspace, commandByOpcode);
+  const machine = new ShardStateMachine({ latin1 } as unknown as Env, keyspace as unknown as Keyspace, commandByOpcode);
   const apply = (...commands: [opcode: number, ...args: Uint8Array[]][]): void => {
     const encoder = new EntryEncoder();
     for (const [opcode, ...args] of commands) encoder.add(opcode, slot(7), undefined, args);

@@ -50,7 +50,7 @@ const OtherOpcode = {
 
   // Reads, which never appear in an entry.
   /** Asks the leader how far its followers have replicated the log. */
-  holding: 0xff06,
+  replicationProgress: 0xff06,
   /** Asks the meta group for the version of the cluster map. */
   mapVersion: 0xff0d,
   // Reads about the keys of a shard (`key-reads.ts`). They must keep the highest numbers.

@@ -21,7 +21,7 @@ const WARMED_KEYS_MIN = 2;
  */
 export class Prefetcher implements FirstArguments {
   readonly #env: Pick<Env, "latin1">;
-  readonly #space: Keyspace;
+  readonly #keyspace: Keyspace;
   readonly #commands: (opcode: number) => CommandSpec | undefined;
   readonly #databases: Databases;
   /** The keys of a small shard are in the CPU cache anyway. */
@@ -30,14 +30,14 @@ export class Prefetcher implements FirstArguments {
 
   constructor(
     env: Pick<Env, "latin1">,
-    space: Keyspace,
+    keyspace: Keyspace,
     commands: (opcode: number) => CommandSpec | undefined,
     databases: Databases,
     isWorthWarming: () => boolean,
   ) {
     this.#isWorthWarming = isWorthWarming;
     this.#env = env;
-    this.#space = space;
+    this.#keyspace = keyspace;
     this.#commands = commands;
     this.#databases = databases;
   }
@@ -60,15 +60,15 @@ export class Prefetcher implements FirstArguments {
   }
 
   /** Prefetches the first keys of the following commands into the CPU cache. Returns how many commands that covers. */
-  warmFollowing(decoder: EntryDecoder): number {
+  warmCpuCacheForEntry(decoder: EntryDecoder): number {
     if (decoder.left < WARMED_KEYS_MIN || !this.#isWorthWarming()) return decoder.left;
     const count = decoder.skim(PREFETCH_KEYS_MAX, this);
-    this.#space.prefetchKeys();
+    this.#keyspace.prefetchKeys();
     return count;
   }
 
   /** Prefetches the first keys of reads into the CPU cache, starting at index `from`. */
-  warmReads(reads: readonly Read[], from: number): void {
+  warmCpuCacheForReads(reads: readonly Read[], from: number): void {
     const end = Math.min(reads.length, from + PREFETCH_KEYS_MAX);
     if (end - from < WARMED_KEYS_MIN || !this.#isWorthWarming()) return;
     for (let at = from; at < end; at += 1) {
@@ -76,7 +76,7 @@ export class Prefetcher implements FirstArguments {
       const key = args[0];
       if (key !== undefined) this.#expect(request.spec, request.slot, key, 0, key.length);
     }
-    this.#space.prefetchKeys();
+    this.#keyspace.prefetchKeys();
   }
 
   first(opcode: number, slot: Slot, bytes: Uint8Array, from: number, to: number): void {
@@ -84,7 +84,7 @@ export class Prefetcher implements FirstArguments {
   }
 
   #expect(spec: CommandSpec | undefined, slot: Slot, bytes: Uint8Array, from: number, to: number): void {
-    if (spec?.keys.first === 1) this.#space.addPrefetchKey(this.#databases.storedSlotOf(slot), bytes, from, to);
+    if (spec?.keys.first === 1) this.#keyspace.addPrefetchKey(this.#databases.storedSlotOf(slot), bytes, from, to);
   }
 
   /** Adds the head rows of the command's keys. Only running the command shows which long values and pages it needs. */
@@ -97,7 +97,7 @@ export class Prefetcher implements FirstArguments {
     for (const key of keys) {
       // The slot of an expiry operation already has the store's number of the database.
       const slot = isOperation ? given : slotFor(this.#databases.storedSlotOf(given), key);
-      const known = blind ? this.#space.expiryOf(slot, key) : this.#space.head(slot, key);
+      const known = blind ? this.#keyspace.expiryOf(slot, key) : this.#keyspace.head(slot, key);
       if (known === undefined) rows.push({ slot, key: this.#env.latin1(key), headOnly: true });
     }
   }

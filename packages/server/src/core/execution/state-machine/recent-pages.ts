@@ -10,7 +10,7 @@ export class RecentPages {
   readonly #slots: number[] = new Array<number>(PAGES).fill(0);
   readonly #values: number[] = new Array<number>(PAGES).fill(0);
   readonly #numbers: number[] = new Array<number>(PAGES).fill(0);
-  readonly #places: number[] = new Array<number>(PAGES).fill(0);
+  readonly #addresses: number[] = new Array<number>(PAGES).fill(0);
   readonly #bytes: (Uint8Array | undefined)[] = new Array<Uint8Array | undefined>(PAGES).fill(undefined);
   #count = 0;
   #next = 0;
@@ -20,35 +20,35 @@ export class RecentPages {
     this.#next = 0;
   }
 
-  add(slot: number, value: number, number: number, place: number, bytes: Uint8Array): void {
+  add(slot: number, valueId: number, number: number, address: number, bytes: Uint8Array): void {
     const at = this.#next;
     this.#slots[at] = slot;
-    this.#values[at] = value;
+    this.#values[at] = valueId;
     this.#numbers[at] = number;
-    this.#places[at] = place;
+    this.#addresses[at] = address;
     this.#bytes[at] = bytes;
     this.#next = (at + 1) % PAGES;
     if (this.#count < PAGES) this.#count += 1;
   }
 
-  #find(slot: number, value: number, number: number): number {
+  #find(slot: number, valueId: number, number: number): number {
     for (let at = 0; at < this.#count; at += 1) {
-      if (this.#numbers[at] === number && this.#values[at] === value && this.#slots[at] === slot) return at;
+      if (this.#numbers[at] === number && this.#values[at] === valueId && this.#slots[at] === slot) return at;
     }
     return -1;
   }
 
   /** Returns undefined if the page was not read recently or has been changed since. */
-  read(slot: number, value: number, number: number): Uint8Array | undefined {
-    const at = this.#find(slot, value, number);
+  read(slot: number, valueId: number, number: number): Uint8Array | undefined {
+    const at = this.#find(slot, valueId, number);
     return at < 0 ? undefined : this.#bytes[at];
   }
 
   /** The place of a page that the caller is about to change, or 0 if the page was not read recently. */
-  placeToChange(slot: number, value: number, number: number): number {
-    const at = this.#find(slot, value, number);
+  addressToEdit(slot: number, valueId: number, number: number): number {
+    const at = this.#find(slot, valueId, number);
     if (at < 0) return 0;
     this.#bytes[at] = undefined;
-    return this.#places[at] as number;
+    return this.#addresses[at] as number;
   }
 }

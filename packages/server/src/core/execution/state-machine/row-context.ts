@@ -41,7 +41,7 @@ import {
 import type { KeyCounts } from "./counts.ts";
 import type { Databases } from "./databases.ts";
 import type { KeyWatch } from "./key-watch.ts";
-import { type PageBudget, ShardValues } from "./shard-values.ts";
+import { type PageBudget, ShardPages } from "./shard-pages.ts";
 import type { SlicedContext, SlicedTransaction } from "./sliced-transaction.ts";
 
 /**
@@ -106,16 +106,16 @@ export class RowContext implements CommandContext, PageBudget, SlicedContext {
   workLeft = 0;
   readonly latin1: (bytes: Uint8Array) => string;
   readonly scripts: Scripts;
-  readonly values: ShardValues;
+  readonly pages: ShardPages;
   /** The seed of the command's random numbers: its place for a write, and a number from the request for a read. */
   seed = 0;
-  readonly #space: Keyspace;
+  readonly #keyspace: Keyspace;
   readonly #counts: KeyCounts;
   readonly #databases: Databases;
   /** The large values that the command has read, by database and key, so that each is charged once. */
   large: Set<string> = new Set();
   watch: KeyWatch | undefined;
-  parts: SlicedTransaction | undefined;
+  slices: SlicedTransaction | undefined;
   #logTimeMs = 0;
   /** The command has met a value that names a page that does not exist. */
   #hasLostPage = false;
@@ -123,17 +123,17 @@ export class RowContext implements CommandContext, PageBudget, SlicedContext {
   #lastKey: Uint8Array | undefined = undefined;
   #lastSlot: Slot = 0 as Slot;
   #last: Row | null | undefined = undefined;
-  #lastPlace = 0;
+  #lastAddress = 0;
   /** During `change`: the values that the new rows hold, as `#nameOf` names them. Their pages must not be freed. */
-  #stays: ReadonlySet<string> | undefined;
+  #retainedIds: ReadonlySet<string> | undefined;
 
-  constructor(env: Env, space: Keyspace, counts: KeyCounts, databases: Databases, scripts: Scripts) {
+  constructor(env: Env, keyspace: Keyspace, counts: KeyCounts, databases: Databases, scripts: Scripts) {
     this.#databases = databases;
     this.scripts = scripts;
-    this.#space = space;
+    this.#keyspace = keyspace;
     this.#counts = counts;
     this.latin1 = (bytes) => env.latin1(bytes);
-    this.values = new ShardValues(space, this);
+    this.pages = new ShardPages(keyspace, this);
   }
 
   slotIn(database: number, slot: Slot): Slot {
@@ -163,8 +163,8 @@ export class RowContext implements CommandContext, PageBudget, SlicedContext {
     this.keysNeeded = undefined;
     if (this.missing.length > 0) this.missing = [];
     if (this.large.size > 0) this.large = new Set();
-    this.parts = undefined;
-    this.values.begin();
+    this.slices = undefined;
+    this.pages.begin();
   }
 
   /** The result of a command that has returned NOT_RESIDENT. If no row is missing, the command has failed for good. */
@@ -187,18 +187,18 @@ export class RowContext implements CommandContext, PageBudget, SlicedContext {
     this.rowsLeft -= 1;
     if (this.rowsLeft < 0) return undefined;
     const slot = slotFor(given, key);
-    const row = this.#space.get(slot, key, !this.values.isReplyOwn);
+    const row = this.#keyspace.get(slot, key, !this.pages.isReplySelfContained);
     this.#lastKey = key;
     this.#lastSlot = slot;
     this.#last = row;
-    this.#lastPlace = this.#space.lastAddress;
+    this.#lastAddress = this.#keyspace.lastAddress;
     if (row === undefined) return this.#withoutValue(slot, key);
     if (row === null || !this.isUnexpired(row.expiresAtMs)) {
       this.missed += 1;
       return null;
     }
     this.found += 1;
-    if (!this.#mayHold(key, row.payload.length, databaseOf(slot))) return undefined;
+    if (!this.#chargeValue(key, row.payload.length, databaseOf(slot))) return undefined;
     return row.expiresAtMs === NEVER_MS ? withExpiry(row, 0) : row;
   }
 
@@ -210,7 +210,7 @@ export class RowContext implements CommandContext, PageBudget, SlicedContext {
   takePage(name: Uint8Array, bytes: number): boolean {
     this.rowsLeft -= 1;
     // A small page is charged as work. Only a long one is an overflow page, which counts as a value.
-    if (bytes > 2 * HEAD_VALUE_BYTES_MAX) return this.#mayHold(name, bytes) && this.rowsLeft >= 0;
+    if (bytes > 2 * HEAD_VALUE_BYTES_MAX) return this.#chargeValue(name, bytes) && this.rowsLeft >= 0;
     this.workLeft -= bytes;
     return this.rowsLeft >= 0 && this.workLeft >= 0;
   }
@@ -227,13 +227,14 @@ export class RowContext implements CommandContext, PageBudget, SlicedContext {
 
   /** An expired row needs no fetch of its value. */
   #withoutValue(slot: Slot, key: Uint8Array): null | undefined {
-    const head = this.#space.head(slot, key);
+    const head = this.#keyspace.head(slot, key);
     if (head === null || (head !== undefined && !this.isUnexpired(head.expiresAtMs))) {
       this.missed += 1;
-      return head === null || this.#knowsPages(slot, key) ? null : undefined;
+      return head === null || this.#canFreePages(slot, key) ? null : undefined;
     }
     if (head !== undefined) {
-      if (this.#mayHold(key, head.payload.length, databaseOf(slot))) this.missing.push({ slot, key: this.latin1(key) });
+      if (this.#chargeValue(key, head.payload.length, databaseOf(slot)))
+        this.missing.push({ slot, key: this.latin1(key) });
     } else {
       // The row's length is unknown. Only the first few such rows are fetched whole, and the others head first.
       const need = { slot, key: this.latin1(key) };
@@ -243,7 +244,7 @@ export class RowContext implements CommandContext, PageBudget, SlicedContext {
   }
 
   /** `key` may also be the name of a page. */
-  #mayHold(key: Uint8Array, bytes: number, database = 0): boolean {
+  #chargeValue(key: Uint8Array, bytes: number, database = 0): boolean {
     if (bytes > HEAD_VALUE_BYTES_MAX) {
       const name = `${database} ${this.latin1(key)}`;
       if (this.large.has(name)) return this.valuesLeft >= 0;
@@ -257,12 +258,12 @@ export class RowContext implements CommandContext, PageBudget, SlicedContext {
     this.rowsLeft -= 1;
     if (this.rowsLeft < 0) return undefined;
     const slot = slotFor(given, key);
-    const row = this.#space.head(slot, key);
+    const row = this.#keyspace.head(slot, key);
     if (row === undefined) {
       this.#missHead(slot, key);
       return undefined;
     }
-    if (row !== null && row.expiresAtMs > 0 && !this.#knowsPages(slot, key)) return undefined;
+    if (row !== null && row.expiresAtMs > 0 && !this.#canFreePages(slot, key)) return undefined;
     if (row !== null && this.isUnexpired(row.expiresAtMs)) {
       this.found += 1;
       return row.expiresAtMs === NEVER_MS ? withExpiry(row, 0) : row;
@@ -287,19 +288,19 @@ export class RowContext implements CommandContext, PageBudget, SlicedContext {
   }
 
   accessCountOf(key: Uint8Array): number {
-    return this.#space.accessCountOf(key);
+    return this.#keyspace.accessCountOf(key);
   }
 
   exists(given: Slot, key: Uint8Array): boolean | undefined {
     this.rowsLeft -= 1;
     if (this.rowsLeft < 0) return undefined;
     const slot = slotFor(given, key);
-    const expiresAtMs = this.#space.expiryOf(slot, key);
+    const expiresAtMs = this.#keyspace.expiryOf(slot, key);
     if (expiresAtMs === undefined) {
       this.#missHead(slot, key);
       return undefined;
     }
-    if (expiresAtMs > 0 && !this.#knowsPages(slot, key)) return undefined;
+    if (expiresAtMs > 0 && !this.#canFreePages(slot, key)) return undefined;
     const exists = expiresAtMs !== NO_ROW && this.isUnexpired(expiresAtMs);
     if (exists) this.found += 1;
     else this.missed += 1;
@@ -318,7 +319,7 @@ export class RowContext implements CommandContext, PageBudget, SlicedContext {
   }
 
   lengthOf(given: Slot, key: Uint8Array): number | undefined {
-    const row = this.#space.head(slotFor(given, key), key);
+    const row = this.#keyspace.head(slotFor(given, key), key);
     if (row === undefined) return undefined;
     return row !== null && this.isUnexpired(row.expiresAtMs) ? row.payload.length : 0;
   }
@@ -328,23 +329,24 @@ export class RowContext implements CommandContext, PageBudget, SlicedContext {
     this.workLeft -= row.payload.length;
     const before = this.#known(slot, key);
     this.#lastKey = undefined;
-    let endedMs: number | undefined;
-    if (before === undefined) endedMs = this.#space.expiryOf(slot, key);
-    else endedMs = before === null ? NO_ROW : before.expiresAtMs;
-    assert(endedMs !== undefined, "it is known when a row ends that a command replaces");
-    if (endedMs === NO_ROW) this.#counts.change(slot, 1);
-    else if (this.#hasEnded(endedMs)) this.expiredRemoved += 1;
-    this.#countExpiring(slot, endedMs, row.expiresAtMs);
-    const isPlain = row.kind === RowKind.string;
-    const id = isPlain ? 0 : idOf(row.payload);
-    const nextExpiryMs = isPlain ? 0 : nextExpiryOf(row.payload);
+    let oldExpiresAtMs: number | undefined;
+    if (before === undefined) oldExpiresAtMs = this.#keyspace.expiryOf(slot, key);
+    else oldExpiresAtMs = before === null ? NO_ROW : before.expiresAtMs;
+    assert(oldExpiresAtMs !== undefined, "it is known when a row ends that a command replaces");
+    if (oldExpiresAtMs === NO_ROW) this.#counts.change(slot, 1);
+    else if (this.#hasExpired(oldExpiresAtMs)) this.expiredRemoved += 1;
+    this.#countExpiring(slot, oldExpiresAtMs, row.expiresAtMs);
+    const isString = row.kind === RowKind.string;
+    const id = isString ? 0 : idOf(row.payload);
+    const nextExpiryMs = isString ? 0 : nextExpiryOf(row.payload);
     // A row without an expiry time has neither pages nor fields with a TTL, so its value need not be read.
-    const beforeMs = endedMs > 0 ? this.#giveUpValue(slot, key, id === 0 ? undefined : row.payload, before) : 0;
+    const beforeMs =
+      oldExpiresAtMs > 0 ? this.#releaseOldValue(slot, key, id === 0 ? undefined : row.payload, before) : 0;
     // The copy of a value that has no pages at present has an id, too. Level 2 gives that id out again.
-    if (id !== 0 && this.level >= LEVEL_3) this.values.consumeId(id);
+    if (id !== 0 && this.level >= LEVEL_3) this.pages.consumeId(id);
     if (beforeMs !== nextExpiryMs) this.#setFieldExpiry(slot, key, beforeMs, nextExpiryMs);
-    const mustBeSeen = row.expiresAtMs === 0 && (id !== 0 || nextExpiryMs !== 0);
-    this.#space.put(slot, key, mustBeSeen ? withExpiry(row, NEVER_MS) : row);
+    const needsReadBeforeReplace = row.expiresAtMs === 0 && (id !== 0 || nextExpiryMs !== 0);
+    this.#keyspace.put(slot, key, needsReadBeforeReplace ? withExpiry(row, NEVER_MS) : row);
     this.watch?.written(slot, key);
   }
 
@@ -352,41 +354,42 @@ export class RowContext implements CommandContext, PageBudget, SlicedContext {
   editRow(given: Slot, key: Uint8Array, edit: RowEdit): void {
     const slot = slotFor(given, key);
     this.workLeft -= edit.bytes;
-    const place = this.#known(slot, key) === undefined ? 0 : this.#lastPlace;
+    const address = this.#known(slot, key) === undefined ? 0 : this.#lastAddress;
     this.#lastKey = undefined;
     this.watch?.written(slot, key);
-    const room = this.#space.editInPlace(slot, key, edit.after, this.version, place);
-    if (room !== undefined) return edit.applyInPlace(room);
-    const row = this.#space.get(slot, key, false);
+    const buffer = this.#keyspace.editInPlace(slot, key, edit.after, this.version, address);
+    if (buffer !== undefined) return edit.applyInPlace(buffer);
+    const row = this.#keyspace.get(slot, key, false);
     assert(row !== undefined && row !== null, "who changes a row has seen it");
     const payload = new Uint8Array(Math.max(edit.before, edit.after));
     payload.set(row.payload);
     edit.applyInPlace(payload);
-    this.#space.put(slot, key, newRow(row.kind, row.expiresAtMs, this.version, payload.subarray(0, edit.after)));
+    this.#keyspace.put(slot, key, newRow(row.kind, row.expiresAtMs, this.version, payload.subarray(0, edit.after)));
   }
 
   /**
    * Frees the pages of the key's present value, unless the value lives on in the head row `next` or under another key.
    * Returns the time at which its next hash field would have expired.
    */
-  #giveUpValue(slot: Slot, key: Uint8Array, next: Uint8Array | undefined, before?: Row | null): number {
-    if ((before?.kind ?? this.#space.kindOf(slot, key)) === RowKind.string) return 0;
-    const payload = (before ?? this.#space.get(slot, key, false))?.payload;
+  #releaseOldValue(slot: Slot, key: Uint8Array, next: Uint8Array | undefined, before?: Row | null): number {
+    if ((before?.kind ?? this.#keyspace.kindOf(slot, key)) === RowKind.string) return 0;
+    const payload = (before ?? this.#keyspace.get(slot, key, false))?.payload;
     assert(payload !== undefined, "who replaces or deletes a row with an end has seen that its pages are known");
     const id = idOf(payload);
-    if (id !== 0 && !this.#livesOn(slot, key, payload, next)) this.values.unlink(slot, id, valuePages(payload));
+    if (id !== 0 && !this.#isStillReferenced(slot, key, payload, next))
+      this.pages.unlink(slot, id, valuePages(payload));
     return nextExpiryOf(payload);
   }
 
-  #livesOn(slot: Slot, key: Uint8Array, payload: Uint8Array, next: Uint8Array | undefined): boolean {
+  #isStillReferenced(slot: Slot, key: Uint8Array, payload: Uint8Array, next: Uint8Array | undefined): boolean {
     const id = idOf(payload);
     if (this.level >= LEVEL_3 && hasLegacyId(payload)) {
       // Other keys may have the same legacy id, but such an id never moves between keys.
       if (next !== undefined && hasLegacyId(next)) return idOf(next) === id;
-      if (!this.values.isClaimedBy(slot, id, key)) return false;
+      if (!this.pages.isClaimedBy(slot, id, key)) return false;
     }
     if (next !== undefined && this.#trustedIdOf(next) === id) return true;
-    return this.#stays?.has(this.#nameOf(slot, id)) === true;
+    return this.#retainedIds?.has(this.#nameOf(slot, id)) === true;
   }
 
   #trustedIdOf(payload: Uint8Array): number {
@@ -399,7 +402,7 @@ export class RowContext implements CommandContext, PageBudget, SlicedContext {
   }
 
   #setFieldExpiry(slot: Slot, key: Uint8Array, beforeMs: number, afterMs: number): void {
-    this.#space.setFieldExpiry(slot, key, beforeMs, afterMs);
+    this.#keyspace.setFieldExpiry(slot, key, beforeMs, afterMs);
     if (beforeMs === 0) this.#counts.changeHashesWithTtls(slot, 1);
     else if (afterMs === 0) this.#counts.changeHashesWithTtls(slot, -1);
   }
@@ -408,76 +411,77 @@ export class RowContext implements CommandContext, PageBudget, SlicedContext {
    * Call this before overwriting or deleting a row whose expiry field is set. If the row is a collection that is not in
    * memory, it queues a fetch and returns false, because the head row is needed to free the pages.
    */
-  #knowsPages(slot: Slot, key: Uint8Array): boolean {
-    const kind = this.#space.kindOf(slot, key);
-    if (kind === undefined || kind === RowKind.string || this.#space.get(slot, key, false) !== undefined) return true;
+  #canFreePages(slot: Slot, key: Uint8Array): boolean {
+    const kind = this.#keyspace.kindOf(slot, key);
+    if (kind === undefined || kind === RowKind.string || this.#keyspace.get(slot, key, false) !== undefined)
+      return true;
     this.missing.push({ slot, key: this.latin1(key) });
     return false;
   }
 
   #countExpiring(slot: Slot, beforeMs: number, afterMs: number): void {
-    const ended = beforeMs > 0 && beforeMs !== NEVER_MS;
-    if (ended !== (afterMs !== 0)) this.#counts.changeExpiring(slot, ended ? -1 : 1);
+    const hadTtl = beforeMs > 0 && beforeMs !== NEVER_MS;
+    if (hadTtl !== (afterMs !== 0)) this.#counts.changeExpiring(slot, hadTtl ? -1 : 1);
   }
 
   /** Deletes the key if it has expired, which no client can observe. Returns false if the row is not in memory. */
   deleteIfExpired(slot: Slot, key: Uint8Array): boolean {
-    const row = this.#space.head(slot, key);
+    const row = this.#keyspace.head(slot, key);
     if (row === undefined) {
       this.#missHead(slot, key);
       return false;
     }
-    if (row === null || !this.#hasEnded(row.expiresAtMs)) return true;
-    if (!this.#knowsPages(slot, key)) return false;
+    if (row === null || !this.#hasExpired(row.expiresAtMs)) return true;
+    if (!this.#canFreePages(slot, key)) return false;
     this.delete(slot, key);
     return true;
   }
 
   delete(given: Slot, key: Uint8Array): boolean {
     const slot = slotFor(given, key);
-    const endedMs = this.#space.expiryOf(slot, key);
-    assert(endedMs !== undefined, "it is known when a row ends that a command deletes");
-    if (endedMs === NO_ROW) return false;
-    const beforeMs = endedMs > 0 ? this.#giveUpValue(slot, key, undefined) : 0;
+    const oldExpiresAtMs = this.#keyspace.expiryOf(slot, key);
+    assert(oldExpiresAtMs !== undefined, "it is known when a row ends that a command deletes");
+    if (oldExpiresAtMs === NO_ROW) return false;
+    const beforeMs = oldExpiresAtMs > 0 ? this.#releaseOldValue(slot, key, undefined) : 0;
     if (beforeMs !== 0) this.#setFieldExpiry(slot, key, beforeMs, 0);
     this.#counts.change(slot, -1);
-    this.#countExpiring(slot, endedMs, 0);
+    this.#countExpiring(slot, oldExpiresAtMs, 0);
     this.#lastKey = undefined;
-    this.#space.delete(slot, key);
+    this.#keyspace.delete(slot, key);
     this.watch?.written(slot, key);
-    if (!this.#hasEnded(endedMs)) return true;
+    if (!this.#hasExpired(oldExpiresAtMs)) return true;
     this.expiredRemoved += 1;
     return false;
   }
 
   change(changes: readonly RowChange[]): void {
-    const stay = new Set<string>();
+    const retainedIds = new Set<string>();
     for (const { slot, key, row } of changes) {
       const id = row === null || row.kind === RowKind.string ? 0 : this.#trustedIdOf(row.payload);
-      if (id !== 0) stay.add(this.#nameOf(slotFor(slot, key), id));
+      if (id !== 0) retainedIds.add(this.#nameOf(slotFor(slot, key), id));
     }
-    this.#stays = stay;
+    this.#retainedIds = retainedIds;
     for (const { slot, key, row } of changes) {
       if (row === null) this.delete(slot, key);
       else this.put(slot, key, row);
     }
-    this.#stays = undefined;
+    this.#retainedIds = undefined;
   }
 
   /** This charges nothing, because other replicas may have run the command in one time slice and never call it. */
-  holds(changes: Iterable<RowChange>): boolean {
-    let holds = true;
+  areResident(changes: Iterable<RowChange>): boolean {
+    let areResident = true;
     for (const { slot: given, key } of changes) {
       const slot = slotFor(given, key);
-      const expiresAtMs = this.#space.expiryOf(slot, key);
+      const expiresAtMs = this.#keyspace.expiryOf(slot, key);
       if (expiresAtMs === undefined) this.#missHead(slot, key);
-      if (expiresAtMs === undefined || (expiresAtMs > 0 && !this.#knowsPages(slot, key))) holds = false;
+      if (expiresAtMs === undefined || (expiresAtMs > 0 && !this.#canFreePages(slot, key))) areResident = false;
     }
-    if (!holds) mark("state machine: rows of a transaction were evicted");
-    return holds;
+    if (!areResident) mark("state machine: rows of a transaction were evicted");
+    return areResident;
   }
 
-  #hasEnded(expiresAtMs: number): boolean {
+  #hasExpired(expiresAtMs: number): boolean {
     return expiresAtMs > 0 && expiresAtMs <= this.nowMs;
   }
 }

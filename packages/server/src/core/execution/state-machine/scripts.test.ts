@@ -52,7 +52,7 @@ class Replica {
     const { system, rows } = this;
     const get = (_slot: number, key: Uint8Array) =>
       this.onDisk.has(latin1(key)) ? undefined : (rows.get(latin1(key)) ?? null);
-    const space = {
+    const keyspace = {
       group: 1,
       system: (name: string) => system.get(name),
       systemNames: (prefix: string) => [...system.keys()].filter((name) => name.startsWith(prefix)),
@@ -73,7 +73,7 @@ class Replica {
     const env = { latin1 } as unknown as Env;
     return new ShardStateMachine(
       env,
-      space as unknown as Keyspace,
+      keyspace as unknown as Keyspace,
       commandByOpcode,
       undefined,
       { clockCheckBytes: 0 },

@@ -7,12 +7,12 @@ import type { DatabaseKeys, KeyspaceView } from "./types.ts";
 
 /** Answers questions about a shard's keys from the counters and the row cache, without a scan. */
 export class ShardKeyspace implements KeyspaceView {
-  readonly #space: Keyspace;
+  readonly #keyspace: Keyspace;
   readonly #counts: KeyCounts;
   readonly #databases: Databases;
 
-  constructor(space: Keyspace, counts: KeyCounts, databases: Databases) {
-    this.#space = space;
+  constructor(keyspace: Keyspace, counts: KeyCounts, databases: Databases) {
+    this.#keyspace = keyspace;
     this.#counts = counts;
     this.#databases = databases;
   }
@@ -43,7 +43,7 @@ export class ShardKeyspace implements KeyspaceView {
   }
 
   lengthOf(slot: Slot, key: Uint8Array): number | undefined {
-    const row = this.#space.head(slotFor(this.#databases.storedSlotOf(slot), key), key);
+    const row = this.#keyspace.head(slotFor(this.#databases.storedSlotOf(slot), key), key);
     return row === null ? 0 : row?.payload.length;
   }
 }

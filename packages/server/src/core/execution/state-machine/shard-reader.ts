@@ -38,8 +38,8 @@ export class ShardReader implements StateReader {
     return this.#state.context.undecided;
   }
 
-  warm(reads: readonly Read[], from: number): void {
-    this.#state.prefetcher.warmReads(reads, from);
+  warmCpuCache(reads: readonly Read[], from: number): void {
+    this.#state.prefetcher.warmCpuCacheForReads(reads, from);
   }
 
   run(
@@ -49,7 +49,7 @@ export class ShardReader implements StateReader {
     clockMs: number,
     workMax: number,
     seed: number,
-    parts?: SlicedRead,
+    slices?: SlicedRead,
   ): Reply | typeof NOT_RESIDENT {
     assert(spec.run !== undefined, "a read is a command that runs on a shard");
     const { applied, context, limits, scripts, databases, level } = this.#state;
@@ -59,16 +59,16 @@ export class ShardReader implements StateReader {
     context.level = spec === transactions.watch ? level.current : LEVEL_NEWEST;
     context.seed = seed;
     context.begin(limits);
-    context.values.isReplyOwn = spec.isReplyOwn === true;
+    context.pages.isReplySelfContained = spec.isReplySelfContained === true;
     const isShort = workMax < limits.workBytesMax;
     if (isShort) context.shorten(workMax);
-    context.parts = parts;
+    context.slices = slices;
     scripts.begin(true);
-    parts?.begin(context, scripts);
+    slices?.begin(context, scripts);
     const reply = spec.run(context, databases.storedSlotOf(slot), args);
     if (reply !== NOT_RESIDENT) return reply;
-    if (parts?.isStopped === true) parts.end(scripts);
-    this.stopped = parts?.isStopped ?? (isShort && context.valuesLeft >= 0 && !context.charge(0));
+    if (slices?.isStopped === true) slices.end(scripts);
+    this.stopped = slices?.isStopped ?? (isShort && context.valuesLeft >= 0 && !context.charge(0));
     return this.stopped ? reply : context.outcomeOfAbort();
   }
 
@@ -80,15 +80,15 @@ export class ShardReader implements StateReader {
   }
 
   changedSince(spec: CommandSpec, slot: Slot, args: readonly Uint8Array[], since: number): boolean {
-    const { space, databases, applied } = this.#state;
-    if (spec.hidesKeys === true || databases.swappedAt >= since) return true;
+    const { keyspace, databases, applied } = this.#state;
+    if (spec.hasUndeclaredKeys === true || databases.swappedAt >= since) return true;
     // The check below looks for all keys in one database.
     for (const one of spec.commandsIn?.(args) ?? []) {
-      if (one.spec.hidesKeys === true || one.database !== undefined) return true;
+      if (one.spec.hasUndeclaredKeys === true || one.database !== undefined) return true;
     }
     const stored = databases.storedSlotOf(slot);
     return keysOf(spec, args).some((key) => {
-      const row = space.head(slotFor(stored, key), key);
+      const row = keyspace.head(slotFor(stored, key), key);
       // A missing key may have been deleted since then, and a key with a TTL may have expired.
       return !row || row.expiresAtMs !== 0 || isLater(row.version, since, applied.index);
     });

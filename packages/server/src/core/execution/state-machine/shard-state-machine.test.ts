@@ -33,7 +33,7 @@ class World {
 
   constructor() {
     const system = initialSystemRows([replicaId(1)]);
-    const space = {
+    const keyspace = {
       group: 1,
       system: (name: string) => system.get(name),
       systemNames: () => [],
@@ -47,7 +47,7 @@ class World {
     };
     this.machine = new ShardStateMachine(
       { latin1 } as unknown as Env,
-      space as unknown as Keyspace,
+      keyspace as unknown as Keyspace,
       commandByOpcode,
       this.keyspace,
     );

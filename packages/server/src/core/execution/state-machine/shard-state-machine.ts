@@ -87,39 +87,39 @@ export class ShardStateMachine implements StateMachine {
    */
   constructor(
     env: Env,
-    space: Keyspace,
+    keyspace: Keyspace,
     commands: CommandOf,
     statistics: KeyspaceStatistics = new KeyspaceStatistics(),
     limits: ShardLimits = {},
     dependencies?: ScriptDependencies,
   ) {
-    const row = (name: string): Uint8Array | undefined => space.system(name);
+    const row = (name: string): Uint8Array | undefined => keyspace.system(name);
     const [counts, databases, texts] = [new KeyCounts(), new Databases(), new ScriptTexts()];
-    counts.load(space.systemNames(""), row);
+    counts.load(keyspace.systemNames(""), row);
     databases.load(row(Databases.row));
-    texts.load(space.systemNames(ScriptTexts.rowPrefix), row);
+    texts.load(keyspace.systemNames(ScriptTexts.rowPrefix), row);
     const scripts = new ShardScripts(dependencies, texts);
     const warmedFromKeys = limits.warmedFromKeys ?? WARMED_FROM_KEYS;
     this.applied = AppliedState.read(row);
     this.#state = {
-      space,
+      keyspace,
       applied: this.applied,
-      level: LevelState.read(row, `shard ${space.group}`),
+      level: LevelState.read(row, `shard ${keyspace.group}`),
       counts,
       databases,
-      context: new RowContext(env, space, counts, databases, scripts),
+      context: new RowContext(env, keyspace, counts, databases, scripts),
       limits: limits.command ?? COMMAND_LIMITS,
       scripts,
       onScriptEffect: dependencies?.onEffect,
       statistics,
-      prefetcher: new Prefetcher(env, space, commands, databases, () => counts.total >= warmedFromKeys),
+      prefetcher: new Prefetcher(env, keyspace, commands, databases, () => counts.total >= warmedFromKeys),
     };
     this.#commands = commands;
     this.#clockCheckBytes = limits.clockCheckBytes ?? APPLY_CLOCK_CHECK_BYTES;
     this.#features = featuresOf(this.#state, texts, limits);
     this.#guards = this.#features.all.flatMap(({ guard }) => guard ?? []);
     this.#runner = new CommandRunner(this.#state, this.#clockCheckBytes);
-    this.keyspace = new ShardKeyspace(space, counts, databases);
+    this.keyspace = new ShardKeyspace(keyspace, counts, databases);
     this.reads = new ShardReader(this.#state);
   }
 
@@ -134,7 +134,7 @@ export class ShardStateMachine implements StateMachine {
 
   /** Pages are waiting for garbage collection. */
   get hasUnlinkedPages(): boolean {
-    return this.#state.context.values.hasUnlinkedPages;
+    return this.#state.context.pages.hasUnlinkedPages;
   }
 
   get hasRows(): boolean {
@@ -202,7 +202,7 @@ export class ShardStateMachine implements StateMachine {
     const decoder = this.#decoder;
     const runner = this.#runner;
     for (let warmed = 0; this.#hasNextCommand; warmed -= 1) {
-      if (warmed <= 0) warmed = prefetcher.warmFollowing(decoder);
+      if (warmed <= 0) warmed = prefetcher.warmCpuCacheForEntry(decoder);
       const reply = this.#runGuarded(decoder.command, entry);
       if (reply === NOT_RESIDENT) {
         if (runner.transactions.isWithin) return NO_ROWS;
@@ -259,9 +259,9 @@ export class ShardStateMachine implements StateMachine {
   }
 
   freeze(): void {
-    const { space, counts } = this.#state;
-    const put = (name: string, bytes: Uint8Array): void => space.putSystem(name, bytes);
-    const rows = { put, remove: (name: string): void => space.deleteSystem(name) };
+    const { keyspace, counts } = this.#state;
+    const put = (name: string, bytes: Uint8Array): void => keyspace.putSystem(name, bytes);
+    const rows = { put, remove: (name: string): void => keyspace.deleteSystem(name) };
     this.applied.write(put);
     counts.writeChanges(put);
     for (const feature of this.#features.all) feature.save?.(rows);
@@ -275,6 +275,6 @@ export class ShardStateMachine implements StateMachine {
   }
 
   #where(entry: Entry): string {
-    return `shard ${this.#state.space.group}, index ${entry.index}`;
+    return `shard ${this.#state.keyspace.group}, index ${entry.index}`;
   }
 }

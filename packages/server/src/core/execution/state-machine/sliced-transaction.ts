@@ -27,10 +27,10 @@ export interface Usage {
 
 /** The context of a command that can be suspended between time slices. */
 export interface SlicedContext extends Omit<CommandContext, "workLeft">, Usage {
-  readonly values: CollectionPages & { numbersTaken: readonly [number, number] };
-  parts: SlicedTransaction | undefined;
+  readonly pages: CollectionPages & { numbersTaken: readonly [number, number] };
+  slices: SlicedTransaction | undefined;
   /** Whether everything needed to write these rows is in memory. Missing rows are recorded for fetching. */
-  holds(changes: Iterable<RowChange>): boolean;
+  areResident(changes: Iterable<RowChange>): boolean;
 }
 
 /**
@@ -52,7 +52,7 @@ export abstract class SlicedTransaction implements TransactionSlices {
     this.isStopped = false;
     if (this.#taken !== undefined) {
       Object.assign(context, this.#taken);
-      context.values.numbersTaken = this.#numbersTaken;
+      context.pages.numbersTaken = this.#numbersTaken;
       scripts.resume(this.#scripts as ScriptProgress);
     }
     this.turn(context.workLeft);
@@ -65,7 +65,7 @@ export abstract class SlicedTransaction implements TransactionSlices {
     this.#taken = { undecided, found, missed, missing, keysNeeded, rowsLeft, valuesLeft, workLeft, large };
     context.missing = [];
     context.large = new Set();
-    this.#numbersTaken = context.values.numbersTaken;
+    this.#numbersTaken = context.pages.numbersTaken;
     this.#scripts = scripts.pause();
   }
 
@@ -76,7 +76,7 @@ export abstract class SlicedTransaction implements TransactionSlices {
 
   /** Rows that were in memory in earlier slices may have been evicted since. */
   mayChange(changes: Iterable<RowChange>): boolean {
-    return this.#taken === undefined || (this.context as SlicedContext).holds(changes);
+    return this.#taken === undefined || (this.context as SlicedContext).areResident(changes);
   }
 
   protected abstract turn(workLeft: number): void;
@@ -137,7 +137,7 @@ export class TransactionSlicer {
   readonly #scripts: ShardScripts;
   readonly #clockCheckBytes: number;
   /** The suspended transaction, if there is one. */
-  #parts: SlicedWrite | undefined;
+  #slices: SlicedWrite | undefined;
 
   constructor(context: SlicedContext, scripts: ShardScripts, clockCheckBytes: number) {
     this.#context = context;
@@ -147,21 +147,21 @@ export class TransactionSlicer {
 
   /** The last transaction is suspended. It continues when it is run again. */
   get isWithin(): boolean {
-    return this.#parts !== undefined;
+    return this.#slices !== undefined;
   }
 
   run(run: NonNullable<CommandSpec["run"]>, slot: Slot, args: readonly Uint8Array[]): Reply | typeof NOT_RESIDENT {
     const context = this.#context;
     if (this.pause === undefined) return run(context, slot, args);
-    const parts = this.#parts ?? new SlicedWrite(this.#clockCheckBytes, this.pause);
-    this.#parts = undefined;
-    context.parts = parts;
-    parts.begin(context, this.#scripts);
+    const slices = this.#slices ?? new SlicedWrite(this.#clockCheckBytes, this.pause);
+    this.#slices = undefined;
+    context.slices = slices;
+    slices.begin(context, this.#scripts);
     const reply = run(context, slot, args);
-    if (!parts.isStopped) return reply;
+    if (!slices.isStopped) return reply;
     mark("state machine: transaction yields");
-    parts.end(this.#scripts);
-    this.#parts = parts;
+    slices.end(this.#scripts);
+    this.#slices = slices;
     return reply;
   }
 }

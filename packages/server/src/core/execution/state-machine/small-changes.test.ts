@@ -12,8 +12,8 @@ import { Entries, isAdmitted, Replica } from "./testing/replica.ts";
 /** All that the engine has of the replica, once it was flushed. */
 function bytesOf(replica: Replica): Map<string, string> {
   replica.flush();
-  const { world, space } = replica;
-  const [from, to] = [0, 1].map((more) => keyspaceStart(space.id + more)) as [Uint8Array, Uint8Array];
+  const { world, keyspace } = replica;
+  const [from, to] = [0, 1].map((more) => keyspaceStart(keyspace.id + more)) as [Uint8Array, Uint8Array];
   const all = { from, to, rowsMax: Number.MAX_SAFE_INTEGER, bytesMax: Number.MAX_SAFE_INTEGER, values: true };
   const { rows } = world.get<RangeResult>((done) => world.engine.range(all, done));
   return new Map(rows.map(([key, value]) => [latin1(key), latin1(value as Uint8Array)]));

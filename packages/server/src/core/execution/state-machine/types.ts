@@ -77,11 +77,11 @@ export interface StateReader {
     clockMs: number,
     workMax: number,
     seed: number,
-    parts?: SlicedRead,
+    slices?: SlicedRead,
   ): Reply | typeof NOT_RESIDENT;
   /** The rows that the last read needs and that are not in memory. */
   readonly missing: readonly RowNeed[];
-  /** The last read would have done more work than `workMax`, or has reached the end of a time slice of `parts`. */
+  /** The last read would have done more work than `workMax`, or has reached the end of a time slice of `slices`. */
   readonly stopped: boolean;
   /**
    * The last read met a key that has expired by the leader's clock but not by log time. The caller must hold the reply
@@ -96,7 +96,7 @@ export interface StateReader {
   /** Whether the read's reply may have changed since `applied.place` had the value `since`. */
   changedSince(spec: CommandSpec, slot: Slot, args: readonly Uint8Array[], since: number): boolean;
   /** Prefetches into the CPU cache the keys of up to PREFETCH_KEYS_MAX reads, starting at index `from`. */
-  warm?(reads: readonly Read[], from: number): void;
+  warmCpuCache?(reads: readonly Read[], from: number): void;
 }
 
 /** The state that a Raft group replicates: a shard's keys, or the cluster map. */

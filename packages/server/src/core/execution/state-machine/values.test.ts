@@ -180,8 +180,8 @@ test("damage of a state without keys is damage of rows while pages of values wai
   replica.apply(log);
   replica.flush();
   expect(replica.machine.keyspace.keys).toBe(0);
-  const { world, space } = replica;
-  const [from, to] = [0, 1].map((more) => latin1(keyspaceStart(space.id + more))) as [string, string];
+  const { world, keyspace } = replica;
+  const [from, to] = [0, 1].map((more) => latin1(keyspaceStart(keyspace.id + more))) as [string, string];
   world.engine.damage(from, to);
   log.add("clear");
   expect(() => {
@@ -196,7 +196,7 @@ test("a shard of level 1 has the system rows of level 1 alone, also when it was 
   const replica = new Replica(0);
   replica.apply(log);
   replica.flush();
-  expect([...replica.space.systemNames("")].sort()).toEqual(["applied", "count:0", "expiring"]);
+  expect([...replica.keyspace.systemNames("")].sort()).toEqual(["applied", "count:0", "expiring"]);
 });
 
 test.each([100, 900])(

@@ -22,25 +22,25 @@ const KEPT_ROW = "kept";
  * Writes the system rows from which a `VoteOnlyStateMachine` starts. The WAL may drop the entries up to `keptAfter`.
  */
 export function putVoteOnlyRows(
-  space: Keyspace,
+  keyspace: Keyspace,
   position: AppliedPosition,
   confState: ConfState,
   logTimeMs: number,
   keptAfter: Index,
 ): void {
   // The other system rows describe the discarded data.
-  for (const name of space.systemNames("")) if (name !== "damage") space.deleteSystem(name);
+  for (const name of keyspace.systemNames("")) if (name !== "damage") keyspace.deleteSystem(name);
   const kept = new ByteWriter(8);
   kept.u64(keptAfter);
-  space.putSystem(KEPT_ROW, kept.copy());
+  keyspace.putSystem(KEPT_ROW, kept.copy());
   new AppliedState(encodeApplied(position.index, position.term, logTimeMs, confState)).write((name, bytes) =>
-    space.putSystem(name, bytes),
+    keyspace.putSystem(name, bytes),
   );
 }
 
 /** Returns undefined if the rows have been discarded but the vote-only state has not been written yet. */
-export function keptAfter(space: Keyspace): Index | undefined {
-  const row = space.system(KEPT_ROW);
+export function keptAfter(keyspace: Keyspace): Index | undefined {
+  const row = keyspace.system(KEPT_ROW);
   return row === undefined ? undefined : index(new ByteReader(row).u64());
 }
 
@@ -51,11 +51,11 @@ export function keptAfter(space: Keyspace): Index | undefined {
 export class VoteOnlyStateMachine extends KeylessStateMachine {
   /** This state machine neither decodes nor proposes entries, so its level does not matter. */
   readonly level: Level = LEVEL_1;
-  readonly #space: Keyspace;
+  readonly #keyspace: Keyspace;
 
-  constructor(space: Keyspace) {
-    super(space);
-    this.#space = space;
+  constructor(keyspace: Keyspace) {
+    super(keyspace);
+    this.#keyspace = keyspace;
   }
 
   apply(entry: Entry): undefined {
@@ -63,7 +63,7 @@ export class VoteOnlyStateMachine extends KeylessStateMachine {
   }
 
   freeze(): void {
-    this.applied.write((name, bytes) => this.#space.putSystem(name, bytes));
+    this.applied.write((name, bytes) => this.#keyspace.putSystem(name, bytes));
   }
 
   protected read(): never {

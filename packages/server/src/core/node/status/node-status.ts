@@ -57,7 +57,7 @@ export function statusNumbers(model: StatusModel): Record<string, number> {
     store_cache_bytes: store.cacheBytes,
     store_cache_bytes_peak: store.cacheBytesPeak,
     store_pinned_bytes: store.pinnedBytes,
-    store_filters_bytes: store.filtersBytes,
+    store_filters_bytes: store.keyIndexBytes,
     store_cache_hits: store.cacheHits,
     store_cache_misses: store.cacheMisses,
     store_flushes: store.flushes,

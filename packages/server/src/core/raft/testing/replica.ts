@@ -249,12 +249,12 @@ export class Replica implements RaftEvents {
     this.#observer.send(this, message);
   }
 
-  onProposed(_group: GroupId, ticket: number, at: Term, place: Index): void {
-    this.#observer.note(this, `proposal ${ticket} at ${place} (term ${at})`);
+  onProposed(_group: GroupId, proposalId: number, at: Term, place: Index): void {
+    this.#observer.note(this, `proposal ${proposalId} at ${place} (term ${at})`);
   }
 
-  onDropped(_group: GroupId, ticket: number, reason: DropReason): void {
-    this.#observer.note(this, `proposal ${ticket} dropped: ${REASONS[reason]}`);
+  onDropped(_group: GroupId, proposalId: number, reason: DropReason): void {
+    this.#observer.note(this, `proposal ${proposalId} dropped: ${REASONS[reason]}`);
   }
 
   onReadReady(_group: GroupId, context: number, place: Index): void {

@@ -38,7 +38,7 @@ type Handler = (args: readonly string[]) => void;
 class Run {
   readonly #options: Partial<RaftCoreOptions>;
   #cluster: Cluster;
-  #ticket = 0;
+  #proposalId = 0;
 
   constructor(options: Partial<RaftCoreOptions>) {
     this.#options = options;
@@ -99,16 +99,16 @@ class Run {
     propose: this.#with((replica, args) => {
       for (const text of args) {
         const [unit, times] = text.split("*");
-        replica.core.propose(GROUP, ++this.#ticket, utf8Bytes((unit ?? "").repeat(Number(times ?? 1))));
+        replica.core.propose(GROUP, ++this.#proposalId, utf8Bytes((unit ?? "").repeat(Number(times ?? 1))));
       }
     }),
     // change 1 +4 ?5 -2 [joint|explicit]: voter, learner, removed
     change: this.#with((replica, args) => {
       const transition = args.includes("joint") ? "joint" : args.includes("explicit") ? "explicit" : "auto";
       const changes = args.filter((arg) => /^[+?-]/.test(arg)).map(parseChange);
-      replica.core.proposeConfChange(GROUP, ++this.#ticket, encodeConfChange(changes, transition));
+      replica.core.proposeConfChange(GROUP, ++this.#proposalId, encodeConfChange(changes, transition));
     }),
-    leave: this.#with((replica) => replica.core.proposeConfChange(GROUP, ++this.#ticket, leaveJoint())),
+    leave: this.#with((replica) => replica.core.proposeConfChange(GROUP, ++this.#proposalId, leaveJoint())),
     read: this.#with((replica, contexts) => {
       for (const context of contexts) replica.core.readIndex(GROUP, Number(context));
     }),

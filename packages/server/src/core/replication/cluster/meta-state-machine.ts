@@ -42,17 +42,17 @@ export function waitingMetaRows(map: ClusterMap): Map<string, Uint8Array> {
 
 export class MetaStateMachine extends KeylessStateMachine {
   readonly #level: LevelState;
-  readonly #space: Keyspace;
+  readonly #keyspace: Keyspace;
   readonly #onMap: (map: ClusterMap) => void;
   readonly #decoder: EntryDecoder = new EntryDecoder();
   #map: ClusterMap;
 
-  constructor(space: Keyspace, onMap: (map: ClusterMap) => void) {
-    super(space);
-    this.#space = space;
+  constructor(keyspace: Keyspace, onMap: (map: ClusterMap) => void) {
+    super(keyspace);
+    this.#keyspace = keyspace;
     this.#onMap = onMap;
-    this.#level = LevelState.read((name) => space.system(name), "the meta group");
-    const row = space.system(MAP_ROW);
+    this.#level = LevelState.read((name) => keyspace.system(name), "the meta group");
+    const row = keyspace.system(MAP_ROW);
     if (row === undefined) throw new SherdError("SHERD_STORE_DAMAGED", "The meta group's rows have no cluster map.");
     this.#map = decodeMap(row, "the meta group's rows");
     onMap(this.#map);
@@ -99,9 +99,9 @@ export class MetaStateMachine extends KeylessStateMachine {
   }
 
   freeze(): void {
-    this.applied.write((name, bytes) => this.#space.putSystem(name, bytes));
-    this.#level.writeChanges((name, bytes) => this.#space.putSystem(name, bytes));
-    this.#space.putSystem(MAP_ROW, encodeMap(this.#map));
+    this.applied.write((name, bytes) => this.#keyspace.putSystem(name, bytes));
+    this.#level.writeChanges((name, bytes) => this.#keyspace.putSystem(name, bytes));
+    this.#keyspace.putSystem(MAP_ROW, encodeMap(this.#map));
   }
 }
 

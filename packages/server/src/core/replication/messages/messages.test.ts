@@ -152,9 +152,9 @@ test("arbitrary bytes decode to a Pub/Sub message within the limits or are rejec
   let read = 0;
   const body = fc.oneof(
     fc.uint8Array({ maxLength: 64 }),
-    fc.tuple(fc.constantFrom(0, 1, 2), fc.nat(40), fc.uint8Array({ maxLength: 64 })).map(([space, length, rest]) => {
+    fc.tuple(fc.constantFrom(0, 1, 2), fc.nat(40), fc.uint8Array({ maxLength: 64 })).map(([keyspace, length, rest]) => {
       const bytes = new Uint8Array(5 + rest.length);
-      bytes[0] = space;
+      bytes[0] = keyspace;
       bytes[1] = length;
       bytes.set(rest, 5);
       return bytes;

@@ -160,7 +160,7 @@ export type PeerMessage =
       readonly part: Uint8Array;
     }
   | { readonly tag: typeof MessageTag.forward; readonly forward: Forward }
-  | { readonly tag: typeof MessageTag.forwardReply; readonly answer: ForwardReply }
+  | { readonly tag: typeof MessageTag.forwardReply; readonly reply: ForwardReply }
   | { readonly tag: typeof MessageTag.hints; readonly hints: Hints }
   | { readonly tag: typeof MessageTag.mapRequest }
   | { readonly tag: typeof MessageTag.map; readonly map: ClusterMap }
@@ -184,7 +184,7 @@ export function decodeMessage(bytes: Uint8Array): PeerMessage {
     case MessageTag.forward:
       return { tag, forward: decodeForward(input) };
     case MessageTag.forwardReply:
-      return { tag, answer: decodeForwardReply(input) };
+      return { tag, reply: decodeForwardReply(input) };
     case MessageTag.hints:
       return { tag, hints: decodeHints(input) };
     case MessageTag.mapRequest:
@@ -285,19 +285,19 @@ function decodeForwardedCommand(input: ByteReader): Forward {
   return { id, group, opcode, slot: decodeDatabase(input, field), origin, args };
 }
 
-export function encodeForwardReply(answer: ForwardReply): Uint8Array {
-  const { reply, tooLargeBytes } = answer;
+export function encodeForwardReply(message: ForwardReply): Uint8Array {
+  const { reply, tooLargeBytes } = message;
   const out = writerFor(REPLY_OVERHEAD_BYTES + (reply === undefined ? 0 : replyBytes(reply)));
   out.u8(MessageTag.forwardReply);
-  out.u64(answer.id);
+  out.u64(message.id);
   if (tooLargeBytes !== undefined) {
     out.u8(ForwardReplyKind.tooLarge);
     out.u32(tooLargeBytes);
   } else if (reply === undefined) out.u8(ForwardReplyKind.givenBack);
   else {
-    out.u8(answer.late === true ? ForwardReplyKind.lateReply : ForwardReplyKind.reply);
+    out.u8(message.late === true ? ForwardReplyKind.lateReply : ForwardReplyKind.reply);
     encodeReply(out, reply);
-    if (answer.scriptCalls !== undefined) encodeScriptCalls(out, answer.scriptCalls);
+    if (message.scriptCalls !== undefined) encodeScriptCalls(out, message.scriptCalls);
   }
   return written(out);
 }

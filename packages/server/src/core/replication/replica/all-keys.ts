@@ -10,7 +10,7 @@ const PAGE_KEYS = 10_000;
 
 /**
  * Reads all keys of a database page by page. The caller must apply nothing meanwhile, so that the pages are of one
- * moment. `endings` says that some keys may have a TTL. `isOver` returns true when the keys are no longer needed and
+ * moment. `withExpiries` says that some keys may have a TTL. `isOver` returns true when the keys are no longer needed and
  * the keyspace may be gone.
  */
 export function readAllKeys(
@@ -18,16 +18,16 @@ export function readAllKeys(
   keyspace: Keyspace,
   {
     database,
-    endings,
+    withExpiries,
     isOver,
-  }: { readonly database: number; readonly endings: boolean; readonly isOver: () => boolean },
+  }: { readonly database: number; readonly withExpiries: boolean; readonly isOver: () => boolean },
   done: (keys: readonly FoundKey[]) => void,
 ): void {
   const own = keyspace.database(database);
   assert(own !== undefined, "a database that has keys has a space for them");
   const all: FoundKey[] = [];
   const readOn = (behind: KeyCursor): void =>
-    store.keys(own, { after: behind, toSlot: LAST_SLOT, keysMax: PAGE_KEYS, withExpiries: endings }, (page) => {
+    store.keys(own, { after: behind, toSlot: LAST_SLOT, keysMax: PAGE_KEYS, withExpiries: withExpiries }, (page) => {
       if (page === undefined || isOver()) return;
       for (const key of page.keys) all.push(key);
       if (page.complete) done(all);

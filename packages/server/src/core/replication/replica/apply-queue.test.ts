@@ -30,8 +30,8 @@ class World {
   readonly queue: ApplyQueue;
 
   constructor() {
-    const space = {
-      database: () => space,
+    const keyspace = {
+      database: () => keyspace,
       fetch: (keys: readonly RowKey[], done: (pins: { release(): void }) => void) => {
         this.answers.push(() => {
           for (const { key: name } of keys) this.#count(name, 1);
@@ -50,7 +50,7 @@ class World {
         return this.wanted;
       },
     };
-    this.queue = new ApplyQueue(store, space as unknown as Keyspace, machine as unknown as StateMachine, () => {
+    this.queue = new ApplyQueue(store, keyspace as unknown as Keyspace, machine as unknown as StateMachine, () => {
       this.ready += 1;
     });
   }

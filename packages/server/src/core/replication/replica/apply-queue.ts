@@ -100,7 +100,11 @@ export class ApplyQueue {
     mark("replica: command waits for all keys");
     const pinned = this.#missed;
     pinned.waiting += 1;
-    const wanted = { database, endings: this.#stateMachine.keyspace.expiringKeys > 0, isOver: () => pinned.isReleased };
+    const wanted = {
+      database,
+      withExpiries: this.#stateMachine.keyspace.expiringKeys > 0,
+      isOver: () => pinned.isReleased,
+    };
     readAllKeys(this.#store, this.#keyspace, wanted, (keys) => {
       pinned.waiting -= 1;
       this.#stateMachine.takeKeys(database, keys);

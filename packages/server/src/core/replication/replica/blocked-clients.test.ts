@@ -53,7 +53,7 @@ class Leader {
     const blocking = commandByName(command as Uint8Array)?.blocks?.(args) as BlockingRequest;
     this.waits.add(inAnySlots(slot(0)), encodeKeyWait(blocking, waitedMs, leftMs), (reply) => {
       const told = decodeKeyOffer(reply);
-      const sent = told === undefined ? ["again"] : blocking.from(told.at, told.most).map(latin1);
+      const sent = told === undefined ? ["again"] : blocking.from(told.at, told.countMax).map(latin1);
       this.#said.push(`${name}: ${sent.join(" ")}`);
     });
   }

@@ -45,7 +45,7 @@ interface Waiter extends QueuedClient {
 
 /** Elements that have been offered to one client. They are offered to no other until they are taken. */
 interface Share {
-  most: number;
+  countMax: number;
   readonly toldMs: number;
 }
 
@@ -92,7 +92,7 @@ export class BlockedClients implements KeyWatch {
 
   add(given: Slot, args: readonly Uint8Array[], done: (reply: Reply) => void): void {
     const nowMs = this.#env.monotonicMs();
-    const { kind, waitedMs, leftMs, most, keys } = decodeKeyWait(given, args);
+    const { kind, waitedMs, leftMs, countMax, keys } = decodeKeyWait(given, args);
     const waited = keys.map((key) => this.#keyOf(key, kind));
     this.#stateMachine().watchKeys(this);
     if (leftMs === 0) {
@@ -104,7 +104,7 @@ export class BlockedClients implements KeyWatch {
       const untilMs = nowMs + Math.min(KEY_WAIT_MS, leftMs);
       this.#asked += 1;
       const sinceMs = nowMs - waitedMs;
-      const waiter: Waiter = { sinceMs, number: this.#asked, most, untilMs, keys: waited, done, from: undefined };
+      const waiter: Waiter = { sinceMs, number: this.#asked, countMax, untilMs, keys: waited, done, from: undefined };
       this.#waiters.add(waiter);
       for (const { waiters } of waited) waiters.add(waiter);
     }
@@ -192,12 +192,12 @@ export class BlockedClients implements KeyWatch {
     const left = count - key.shared;
     for (let { first } = waiters; first !== undefined; { first } = waiters) {
       // A client may have arrived that has waited longer than those that are next.
-      if (next.most >= left && (next.last === undefined || isBefore(next.last, first))) break;
+      if (next.countMax >= left && (next.last === undefined || isBefore(next.last, first))) break;
       for (const { waiters: others } of first.keys) others.delete(first);
       first.from = key;
       next.add(first);
     }
-    for (let { last } = next; last !== undefined && next.most - last.most >= left; { last } = next) {
+    for (let { last } = next; last !== undefined && next.countMax - last.countMax >= left; { last } = next) {
       next.delete(last);
       last.from = undefined;
       for (const other of last.keys) {
@@ -209,25 +209,25 @@ export class BlockedClients implements KeyWatch {
       // A list's elements are ordered, so they are offered to one client at a time. Consumers of a group may take
       // theirs concurrently.
       if (shares.length > 0 && key.kind !== RowKind.stream) return;
-      const most = Math.min(first.most, count - key.shared);
-      shares.push({ most, toldMs: nowMs });
-      key.shared += most;
-      this.#tell(first, key, most);
+      const countMax = Math.min(first.countMax, count - key.shared);
+      shares.push({ countMax, toldMs: nowMs });
+      key.shared += countMax;
+      this.#tell(first, key, countMax);
     }
   }
 
   /** Other commands may have removed elements that were on offer. The latest offers shrink or disappear. */
   #cut(key: WaitedKey): void {
     for (let last = key.shares.at(-1); last !== undefined && key.shared > key.count; last = key.shares.at(-1)) {
-      const less = Math.min(last.most, key.shared - key.count);
-      last.most -= less;
+      const less = Math.min(last.countMax, key.shared - key.count);
+      last.countMax -= less;
       key.shared -= less;
-      if (last.most === 0) key.shares.pop();
+      if (last.countMax === 0) key.shares.pop();
     }
   }
 
   #dropFirst(key: WaitedKey): void {
-    key.shared -= key.shares.shift()?.most ?? 0;
+    key.shared -= key.shares.shift()?.countMax ?? 0;
   }
 
   /**
@@ -247,8 +247,8 @@ export class BlockedClients implements KeyWatch {
     return mark !== undefined && isShared ? FOR_ALL : 0;
   }
 
-  #tell(waiter: Waiter, key: WaitedKey, most: number): void {
-    this.#end(waiter, encodeKeyOffer({ at: waiter.keys.indexOf(key), most }));
+  #tell(waiter: Waiter, key: WaitedKey, countMax: number): void {
+    this.#end(waiter, encodeKeyOffer({ at: waiter.keys.indexOf(key), countMax }));
   }
 
   #end(waiter: Waiter, reply: Reply): void {

@@ -92,11 +92,11 @@ class Counting implements CommandContext {
     this.workLeft = under.workLeft;
     this.scripts = under.scripts;
     this.#under = under;
-    this.values = under.values;
+    this.pages = under.pages;
     this.#cost = cost;
   }
 
-  readonly values: CommandContext["values"];
+  readonly pages: CommandContext["pages"];
 
   get: CommandContext["get"] = (at, key) => this.#under.get(at, key);
   head: CommandContext["head"] = (at, key) => this.#under.head(at, key);
@@ -138,7 +138,7 @@ function workDone(context: CommandContext, at: Slot, commands: Iterable<QueuedCo
 /** A leader's writes and its state, with a log that commits when the test says so. */
 class Leader {
   readonly world: World = new World();
-  readonly space: Keyspace;
+  readonly keyspace: Keyspace;
   readonly machine: ShardStateMachine;
   readonly proposals: Proposals;
   readonly costMax: number;
@@ -148,17 +148,17 @@ class Leader {
   readonly #counted: Map<number, CommandSpec> = new Map();
   #applying: Batch | undefined;
   #last = BOOTSTRAP.index as number;
-  #ticket = 0;
+  #proposalId = 0;
   #nowMs = 1_000;
 
   constructor(costMax: number = ENTRY_COST_MAX, inFlightCostMax: number = Number.POSITIVE_INFINITY) {
     this.costMax = costMax;
     const store = this.world.open(0);
-    this.space = this.world.get<Keyspace>((done) =>
+    this.keyspace = this.world.get<Keyspace>((done) =>
       store.createKeyspace(groupId(1), replicaId(1), initialSystemRows([replicaId(1)]), done),
     );
-    this.machine = new ShardStateMachine(this.world.env, this.space, (opcode) => this.#counting(opcode));
-    this.space.setOwner({
+    this.machine = new ShardStateMachine(this.world.env, this.keyspace, (opcode) => this.#counting(opcode));
+    this.keyspace.setOwner({
       hasRows: true,
       isOnlyCopy: false,
       onFreeze: () => this.machine.freeze(),
@@ -206,17 +206,17 @@ class Leader {
   /** The core takes the next batch. */
   propose(): void {
     if (!this.proposals.isNextDue(TERM)) return;
-    const data = this.proposals.next(++this.#ticket, this.#nowMs);
+    const data = this.proposals.next(++this.#proposalId, this.#nowMs);
     this.#last += 1;
     this.log.push({ index: index(this.#last), term: TERM, kind: EntryKind.normal, data });
-    this.proposals.accepted(this.#ticket, TERM, index(this.#last));
+    this.proposals.accepted(this.#proposalId, TERM, index(this.#last));
   }
 
   /** The core refuses the next batch; it and what waits behind it come again. */
   refuse(): void {
     if (!this.proposals.isNextDue(TERM)) return;
-    this.proposals.next(++this.#ticket, this.#nowMs);
-    const lost = this.proposals.dropped(this.#ticket);
+    this.proposals.next(++this.#proposalId, this.#nowMs);
+    const lost = this.proposals.dropped(this.#proposalId);
     this.gather(...lost.map(({ request, args }) => ({ spec: request.spec, slot: request.slot, args })));
   }
 
@@ -234,8 +234,8 @@ class Leader {
     this.#applying = batch;
     const replies = { reply: (at: number, reply: Reply): void => batch.reply(at, reply) };
     this.cost = new Cost();
-    applyEntry(this.machine, this.space, entry, replies, (rows) =>
-      this.world.get<Pins>((done) => this.space.fetch(rows, done)),
+    applyEntry(this.machine, this.keyspace, entry, replies, (rows) =>
+      this.world.get<Pins>((done) => this.keyspace.fetch(rows, done)),
     );
     this.proposals.applied();
     return { batch, cost: this.cost };

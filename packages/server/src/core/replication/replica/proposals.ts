@@ -19,11 +19,11 @@ const NOT_BEGUN: Reply = {
 export class Proposals {
   readonly #builder: BatchBuilder;
   /**
-   * The batch that the Raft core has neither accepted nor dropped yet, and the id (`ticket`) by which the core will
+   * The batch that the Raft core has neither accepted nor dropped yet, and the id by which the core will
    * report on it. There is only one at a time: given two, the core might drop the first because it is full and accept
    * the second, which would overtake it.
    */
-  #proposing: { readonly ticket: number; readonly batch: Batch } | undefined;
+  #proposing: { readonly proposalId: number; readonly batch: Batch } | undefined;
   /** The batches that are in the log and not applied yet, in index order. */
   #outstanding: Batch[] = [];
   /** The estimated cost of the outstanding batches. */
@@ -74,10 +74,10 @@ export class Proposals {
     return oldest === undefined || (oldest.term === term && this.#cost < this.#costMax);
   }
 
-  /** Returns the entry to propose under this ticket. `isNextDue` must be true. */
-  next(ticket: number, logTimeMs: number): Uint8Array {
+  /** Returns the entry to propose under this id. `isNextDue` must be true. */
+  next(proposalId: number, logTimeMs: number): Uint8Array {
     const batch = this.#builder.takeFirst(logTimeMs);
-    this.#proposing = { ticket, batch };
+    this.#proposing = { proposalId, batch };
     return batch.data;
   }
 
@@ -93,8 +93,8 @@ export class Proposals {
 
   // --- Results from the Raft core
 
-  accepted(ticket: number, term: Term, index: Index): void {
-    const batch = this.#takeProposing(ticket);
+  accepted(proposalId: number, term: Term, index: Index): void {
+    const batch = this.#takeProposing(proposalId);
     batch.term = term;
     batch.index = index;
     this.#outstanding.push(batch);
@@ -102,13 +102,13 @@ export class Proposals {
   }
 
   /** The Raft core has dropped the batch. Returns its writes and all later ones, in order. */
-  dropped(ticket: number): Rerouted[] {
-    return this.#takeProposing(ticket).withdraw().concat(this.takeUnproposed());
+  dropped(proposalId: number): Rerouted[] {
+    return this.#takeProposing(proposalId).withdraw().concat(this.takeUnproposed());
   }
 
-  #takeProposing(ticket: number): Batch {
+  #takeProposing(proposalId: number): Batch {
     const proposing = this.#proposing;
-    assert(proposing?.ticket === ticket, "the core answers for what was proposed last");
+    assert(proposing?.proposalId === proposalId, "the core answers for what was proposed last");
     this.#proposing = undefined;
     return proposing.batch;
   }

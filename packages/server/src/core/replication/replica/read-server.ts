@@ -45,7 +45,7 @@ class PendingRead implements ScheduledWork {
    * The progress of a transaction that runs in time slices, and the applied place at which all its replies so far were
    * right.
    */
-  parts: SlicedRead | undefined = undefined;
+  slices: SlicedRead | undefined = undefined;
   partsPlace = 0;
   partsBegun = 0;
   readonly owner: ReadServer;
@@ -116,7 +116,7 @@ export class ReadServer {
     let untilMs = Number.POSITIVE_INFINITY;
     let isLate = false;
     for (const read of reads) {
-      if (count % PREFETCH_KEYS_MAX === 0 && !isLate) this.#replica.stateMachine.reads.warm?.(reads, count);
+      if (count % PREFETCH_KEYS_MAX === 0 && !isLate) this.#replica.stateMachine.reads.warmCpuCache?.(reads, count);
       this.#seed = (this.#seed + 0x9e37_79b9) | 0;
       const seed = (this.#seed + nowMs) | 0;
       if (isLate || !this.#answer(read, stale, nowMs, seed)) {
@@ -152,9 +152,9 @@ export class ReadServer {
     // A Set with constant insertions and deletions is rebuilt now and then (docs/inside/speed.md).
     if (this.#fetching.size > 0) this.#fetching = new Set(this.#fetching);
     if (this.#waiting === 0) return;
-    const late = this.#takeWaiting(({ read: { arrivedMs, request }, parts }) => {
+    const late = this.#takeWaiting(({ read: { arrivedMs, request }, slices }) => {
       // A transaction that has begun will be answered soon.
-      if (parts !== undefined) return false;
+      if (slices !== undefined) return false;
       return (
         request.returnToSender !== undefined && request.postpone !== undefined && nowMs - arrivedMs >= FORWARDED_WAIT_MS
       );
@@ -257,10 +257,10 @@ export class ReadServer {
     // Every attempt judges expiry by the time of the first. Among a thousand keys or hash fields one may expire at any
     // moment, so a read that took a new time for each attempt might never finish.
     const clockMs = Math.min(serving.clockMs ?? nowMs, nowMs);
-    const parts = workMax === Number.POSITIVE_INFINITY ? this.#partsOf(serving, clockMs) : undefined;
-    const reply = stateMachine.reads.run(request.spec, request.slot, args, clockMs, workMax, serving.seed, parts);
+    const slices = workMax === Number.POSITIVE_INFINITY ? this.#slicesOf(serving, clockMs) : undefined;
+    const reply = stateMachine.reads.run(request.spec, request.slot, args, clockMs, workMax, serving.seed, slices);
     if (reply === NOT_RESIDENT && stateMachine.reads.stopped) return false;
-    serving.parts = undefined;
+    serving.slices = undefined;
     if (reply === NOT_RESIDENT) {
       this.#fetch(serving);
     } else if (stateMachine.reads.undecided && !serving.stale) {
@@ -286,23 +286,23 @@ export class ReadServer {
   }
 
   /** The progress of an expensive read-only transaction. It starts again if something that it reads has changed. */
-  #partsOf(serving: PendingRead, clockMs: number): SlicedRead | undefined {
+  #slicesOf(serving: PendingRead, clockMs: number): SlicedRead | undefined {
     const { stateMachine } = this.#replica;
     if (serving.read.request.spec.commandsIn === undefined) return undefined;
     const { place } = stateMachine.applied;
     const since = serving.partsPlace;
     serving.partsPlace = place;
-    if (serving.parts !== undefined) {
-      if (!this.#changedSince(serving, since)) return serving.parts;
+    if (serving.slices !== undefined) {
+      if (!this.#changedSince(serving, since)) return serving.slices;
       mark("replica: sliced read restarts");
     }
     serving.partsBegun += 1;
     // A transaction whose keys keep changing runs in one piece.
-    serving.parts =
+    serving.slices =
       serving.partsBegun > PARTS_BEGUN_MAX ? undefined : new SlicedRead(this.#node.admission.limits.sliceBytes);
     // No key may expire between the time slices.
     serving.clockMs = clockMs;
-    return serving.parts;
+    return serving.slices;
   }
 
   /**

@@ -103,19 +103,19 @@ export class ReplicaRequests {
 
   #propose(): void {
     const { env, raft } = this.#node;
-    const ticket = this.#node.nextNumber();
-    raft.propose(this.#replica.group, ticket, this.proposals.next(ticket, logTimeOf(env)));
+    const proposalId = this.#node.nextNumber();
+    raft.propose(this.#replica.group, proposalId, this.proposals.next(proposalId, logTimeOf(env)));
   }
 
-  onProposed(ticket: number, term: Term, index: Index): void {
-    this.proposals.accepted(ticket, term, index);
+  onProposed(proposalId: number, term: Term, index: Index): void {
+    this.proposals.accepted(proposalId, term, index);
     if (this.#replica.leads && this.#mayPropose()) this.#propose();
   }
 
-  onDropped(ticket: number, reason: DropReason): void {
+  onDropped(proposalId: number, reason: DropReason): void {
     if (reason === DropReason.full) mark("replica: proposal refused at capacity");
     if (reason === DropReason.full || reason === DropReason.transferring) this.#holdUntilTick = true;
-    this.#node.reroute(this.#replica.group, this.proposals.dropped(ticket));
+    this.#node.reroute(this.#replica.group, this.proposals.dropped(proposalId));
   }
 
   onReadReady(context: number, index: Index): void {

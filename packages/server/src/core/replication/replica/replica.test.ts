@@ -41,7 +41,7 @@ class World {
   /** How often the replica asked to be visited. */
   wakes = 0;
   /** Proposed, and not yet answered by the core. */
-  readonly asked: { readonly ticket: number; readonly keys: readonly string[] }[] = [];
+  readonly asked: { readonly proposalId: number; readonly keys: readonly string[] }[] = [];
   /** Keys in the order of the log. */
   readonly log: string[] = [];
   readonly replies: Map<string, Reply> = new Map();
@@ -54,13 +54,13 @@ class World {
   #last = 0;
 
   constructor() {
-    const space = {
+    const keyspace = {
       group: groupId(1),
       replica: replicaId(1),
       setOwner: (owner: KeyspaceOwner) => (this.owner = owner),
       applied: () => {},
     };
-    this.replica = new Replica(this.#dependencies(), space as unknown as Keyspace);
+    this.replica = new Replica(this.#dependencies(), keyspace as unknown as Keyspace);
     this.replica.onRole(Role.leader, replicaId(1), term(2));
   }
 
@@ -83,7 +83,8 @@ class World {
       apply,
     } as unknown as StateMachine;
     const raft = {
-      propose: (_: unknown, ticket: number, data: Uint8Array) => this.asked.push({ ticket, keys: keysOf(data) }),
+      propose: (_: unknown, proposalId: number, data: Uint8Array) =>
+        this.asked.push({ proposalId, keys: keysOf(data) }),
       readIndex: () => {},
       applied: () => {},
     };
@@ -156,15 +157,15 @@ class World {
 
   /** The core answers for the oldest proposal. */
   takes(): void {
-    const { ticket, keys } = this.asked.shift() as (typeof this.asked)[number];
+    const { proposalId, keys } = this.asked.shift() as (typeof this.asked)[number];
     this.log.push(...keys);
     this.#last += 1;
-    this.replica.onProposed(ticket, term(2), index(this.#last));
+    this.replica.onProposed(proposalId, term(2), index(this.#last));
   }
 
   drops(reason: DropReason): void {
-    const { ticket } = this.asked.shift() as (typeof this.asked)[number];
-    this.replica.onDropped(ticket, reason);
+    const { proposalId } = this.asked.shift() as (typeof this.asked)[number];
+    this.replica.onDropped(proposalId, reason);
   }
 }
 

@@ -58,7 +58,7 @@ export class Replica implements ReplicaView, StateEvents {
   #state: ReplicaState;
   #lastLeader: ReplicaId = NO_REPLICA;
   /** The id of a proposed configuration change that the Raft core has neither accepted nor dropped yet. */
-  #changeTicket: number | undefined;
+  #changeProposalId: number | undefined;
 
   constructor(node: HostingNode, keyspace: Keyspace) {
     this.#node = node;
@@ -179,20 +179,20 @@ export class Replica implements ReplicaView, StateEvents {
    * pending, which happens when delayed requests of the membership controller arrive together.
    */
   reconfigure(change: Uint8Array): void {
-    if (this.#changeTicket !== undefined) return;
-    this.#changeTicket = this.#node.nextNumber();
-    this.#node.raft.proposeConfChange(this.group, this.#changeTicket, change);
+    if (this.#changeProposalId !== undefined) return;
+    this.#changeProposalId = this.#node.nextNumber();
+    this.#node.raft.proposeConfChange(this.group, this.#changeProposalId, change);
     this.wake();
   }
 
-  onProposed(ticket: number, term: Term, index: Index): void {
-    if (ticket === this.#changeTicket) this.#changeTicket = undefined;
-    else this.requests.onProposed(ticket, term, index);
+  onProposed(proposalId: number, term: Term, index: Index): void {
+    if (proposalId === this.#changeProposalId) this.#changeProposalId = undefined;
+    else this.requests.onProposed(proposalId, term, index);
   }
 
-  onDropped(ticket: number, reason: DropReason): void {
-    if (ticket === this.#changeTicket) this.#changeTicket = undefined;
-    else this.requests.onDropped(ticket, reason);
+  onDropped(proposalId: number, reason: DropReason): void {
+    if (proposalId === this.#changeProposalId) this.#changeProposalId = undefined;
+    else this.requests.onDropped(proposalId, reason);
   }
 
   onRole(role: Role, leader: ReplicaId, term: Term): void {

@@ -73,7 +73,7 @@ export interface NodeServices {
   /** Expired keys are deleted in the background, even if no command accesses them. */
   readonly activeExpiry: boolean;
   /**
-   * Returns a number that is unique for the life of the node, as a ticket of a proposal or the context of a ReadIndex
+   * Returns a number that is unique for the life of the node, as the id of a proposal or the context of a ReadIndex
    * round.
    */
   nextNumber(): number;

@@ -6,7 +6,7 @@ test("whoever comes and goes, the queue has the first, the last and the sum of t
   const all: QueuedClient[] = Array.from({ length: 1_000 }, (_, number) => ({
     sinceMs: (number * 7) % 100,
     number,
-    most: number % 3,
+    countMax: number % 3,
   }));
   const ordered = all.toSorted((one, other) => (isBefore(one, other) ? -1 : 1));
   const ranges = fc.array(fc.tuple(fc.boolean(), fc.nat(999), fc.nat(999), fc.constantFrom(1, 3, 7)), {
@@ -26,7 +26,7 @@ test("whoever comes and goes, the queue has the first, the last and the sum of t
         }
         const expected = ordered.filter((one) => there.has(one));
         expect([queue.first, queue.last]).toEqual([expected[0], expected.at(-1)]);
-        expect(queue.most).toBe(expected.reduce((sum, { most }) => sum + most, 0));
+        expect(queue.countMax).toBe(expected.reduce((sum, { countMax }) => sum + countMax, 0));
       }
       const left = ordered.filter((one) => there.has(one));
       for (const one of left) {

@@ -5,7 +5,7 @@ export interface QueuedClient {
   /** The order of arrival, which breaks ties. */
   readonly number: number;
   /** The most elements that the client takes at a time. */
-  readonly most: number;
+  readonly countMax: number;
 }
 
 /** A block with more clients is split in half. */
@@ -36,7 +36,7 @@ function countBefore<E>(all: readonly E[], one: QueuedClient, waitingOf: (elemen
 export class WaitQueue<T extends QueuedClient> {
   /** No block is empty. */
   readonly #blocks: T[][] = [];
-  #most = 0;
+  #countMax = 0;
 
   get first(): T | undefined {
     return this.#blocks[0]?.[0];
@@ -47,8 +47,8 @@ export class WaitQueue<T extends QueuedClient> {
   }
 
   /** The most elements that all clients take together. */
-  get most(): number {
-    return this.#most;
+  get countMax(): number {
+    return this.#countMax;
   }
 
   add(one: T): void {
@@ -61,7 +61,7 @@ export class WaitQueue<T extends QueuedClient> {
       block.splice(at, 0, one);
       if (block.length > BLOCK_MAX) this.#blocks.splice(blockAt + 1, 0, block.splice(BLOCK_MAX / 2));
     }
-    this.#most += one.most;
+    this.#countMax += one.countMax;
   }
 
   delete(one: T): void {
@@ -71,7 +71,7 @@ export class WaitQueue<T extends QueuedClient> {
     if (block?.[at] !== one) return;
     block.splice(at, 1);
     if (block.length === 0) this.#blocks.splice(blockAt, 1);
-    this.#most -= one.most;
+    this.#countMax -= one.countMax;
   }
 
   /** The block that holds the client or would hold it. */

@@ -62,7 +62,8 @@ export function validateForward(
     if (opcode === MAP_VERSION.opcode && args.length === 0) return MAP_VERSION;
     return unknown(opcode);
   }
-  if (opcode === Opcode.holding) return (args.length === 0 ? commandOf(opcode) : undefined) ?? unknown(opcode);
+  if (opcode === Opcode.replicationProgress)
+    return (args.length === 0 ? commandOf(opcode) : undefined) ?? unknown(opcode);
   const operation = operationTraits(opcode);
   if (operation !== undefined) return operation.forwarded(args) ?? unknown(opcode);
   const keyRead = keyReadOf(opcode);

@@ -22,7 +22,7 @@ export const REPLIES_PASSED_BYTES_MAX: number = 16 * MIB;
 export const REPLIES_HELD_BYTES_MAX: number = 128 * MIB;
 
 interface Held {
-  readonly answer: ForwardReply;
+  readonly reply: ForwardReply;
   /** The approximate size in memory and on the link. */
   readonly bytes: number;
 }
@@ -61,13 +61,13 @@ export class ReplyFlowControl {
   }
 
   /** `repeatable` says that the command may be run again. */
-  send(to: NodeId, answer: ForwardReply, repeatable: boolean): void {
-    const bytes = answer.reply === undefined ? 0 : replyBytes(answer.reply);
-    const held: Held = { answer, bytes };
+  send(to: NodeId, reply: ForwardReply, repeatable: boolean): void {
+    const bytes = reply.reply === undefined ? 0 : replyBytes(reply.reply);
+    const held: Held = { reply, bytes };
     const waiting = this.#waiting.get(to);
     if ((waiting === undefined || mayPass(waiting, bytes)) && this.#hasRoom(to, bytes)) {
       if (waiting !== undefined) waiting.passedBytes += bytes;
-      this.#links.send(to, encodeForwardReply(answer), undefined, true);
+      this.#links.send(to, encodeForwardReply(reply), undefined, true);
     } else {
       this.#hold(to, held, repeatable);
     }
@@ -115,7 +115,7 @@ export class ReplyFlowControl {
     } else if (repeatable) {
       // This notice queues behind the waiting replies. If it were sent at once, the read would come back at once.
       this.postponed += 1;
-      waiting.large.push({ answer: { id: held.answer.id, reply: undefined, tooLargeBytes: bytes }, bytes: 0 });
+      waiting.large.push({ reply: { id: held.reply.id, reply: undefined, tooLargeBytes: bytes }, bytes: 0 });
     } else {
       this.dropped += 1;
     }
@@ -130,7 +130,7 @@ export class ReplyFlowControl {
         nextSmall === undefined || (nextLarge !== undefined && waiting.passedBytes >= REPLIES_PASSED_BYTES_MAX);
       const next = turn ? nextLarge : nextSmall;
       if (next === undefined || !this.#hasRoom(to, next.bytes)) break;
-      this.#links.send(to, encodeForwardReply(next.answer), undefined, true);
+      this.#links.send(to, encodeForwardReply(next.reply), undefined, true);
       this.#heldBytes -= next.bytes;
       if (turn) largeSent += 1;
       else smallSent += 1;

@@ -162,7 +162,7 @@ function dryRun(args: readonly Uint8Array[], { access }: AdminSources): Reply {
   return denial === undefined ? OK : { type: "bulk", bytes: utf8Bytes(denialText(user, denial, true)) };
 }
 
-function logOf([requested, ...more]: readonly Uint8Array[], { access: { log }, facts }: AdminSources): Reply {
+function logOf([requested, ...more]: readonly Uint8Array[], { access: { log }, serverInfo }: AdminSources): Reply {
   if (more.length > 0) return wrongForm("ACL", "log");
   if (requested !== undefined && word(requested) === "reset") {
     log.reset();
@@ -170,7 +170,7 @@ function logOf([requested, ...more]: readonly Uint8Array[], { access: { log }, f
   }
   const count = requested === undefined ? BigInt(LOG_COUNT_DEFAULT) : parseInt64(requested);
   if (count === undefined) return NOT_AN_INTEGER;
-  const nowMs = facts.wallMs();
+  const nowMs = serverInfo.wallMs();
   return array(log.entries.slice(0, Math.max(0, Number(count))).map((entry) => logEntry(entry, nowMs)));
 }
 

@@ -63,9 +63,9 @@ const hostFields = (host: string): [string, Reply][] =>
         ["hostname", bulkText(host)],
       ];
 
-function shards({ node, facts }: AdminSources): Reply {
+function shards({ node, serverInfo }: AdminSources): Reply {
   // Redis uses a different field name for a TLS port.
-  const port = facts.tls === true ? "tls-port" : "port";
+  const port = serverInfo.tls === true ? "tls-port" : "port";
   const offsets = new Map<GroupId, number>(node.inspect().replicas.map(({ group, applied }) => [group, applied]));
   return array(
     node.map.shards.map((shard) => {

@@ -41,7 +41,7 @@ function getKeys(args: readonly Uint8Array[], answer: (spec: CommandSpec, own: r
   if (!arityFits(spec, own.length)) return err("Invalid number of arguments specified for command");
   // The key positions depend on arguments that may be invalid. For a script, the reply is then an empty list.
   if (spec.keysIn !== undefined && spec.check?.(own) !== undefined) {
-    return spec.hidesKeys === true ? array([]) : err("Invalid arguments specified for command");
+    return spec.hasUndeclaredKeys === true ? array([]) : err("Invalid arguments specified for command");
   }
   return answer(spec, own);
 }

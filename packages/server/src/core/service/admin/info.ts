@@ -39,22 +39,22 @@ function humanBytes(bytes: number): string {
 
 const seconds = (ms: number): number => Math.floor(ms / 1000);
 
-function serverFields({ facts, node }: AdminSources): Field[] {
+function serverFields({ serverInfo, node }: AdminSources): Field[] {
   const addresses = node.map.nodes.get(node.id)?.addresses;
   return [
     ["redis_version", REDIS_COMPATIBLE_VERSION],
     ["redis_mode", "cluster"],
     ["server_name", "sherd"],
-    ["sherd_version", facts.version],
-    ["os", facts.system],
-    ["node_version", facts.nodeVersion],
+    ["sherd_version", serverInfo.version],
+    ["os", serverInfo.system],
+    ["node_version", serverInfo.nodeVersion],
     ["arch_bits", 64],
-    ["process_id", facts.processId],
+    ["process_id", serverInfo.processId],
     ["run_id", node.id],
     ["tcp_port", addresses?.clusterPort ?? 0],
-    ["server_time_usec", Math.round(facts.wallMs() * 1000)],
-    ["uptime_in_seconds", seconds(facts.uptimeMs())],
-    ["uptime_in_days", Math.floor(facts.uptimeMs() / 86_400_000)],
+    ["server_time_usec", Math.round(serverInfo.wallMs() * 1000)],
+    ["uptime_in_seconds", seconds(serverInfo.uptimeMs())],
+    ["uptime_in_days", Math.floor(serverInfo.uptimeMs() / 86_400_000)],
     // The frequency of ticks, which corresponds to that of Redis' periodic tasks.
     ["hz", 1000 / TICK_MS],
     ["configured_hz", 1000 / TICK_MS],
@@ -78,9 +78,9 @@ function clientFields({ clients, status, settings }: InfoSources): Field[] {
   ];
 }
 
-function memoryFields({ facts, clients, status }: InfoSources): Field[] {
-  const { residentBytes, heapBytes } = facts.memory();
-  const { memoryBytes } = facts;
+function memoryFields({ serverInfo, clients, status }: InfoSources): Field[] {
+  const { residentBytes, heapBytes } = serverInfo.memory();
+  const { memoryBytes } = serverInfo;
   // The peak is sampled only once per second, so the current value may exceed it.
   const peakBytes = Math.max(clients.memoryPeakBytes, heapBytes);
   // The dataset in memory is the memtable and the row cache. The complete dataset is on disk.
@@ -206,14 +206,14 @@ const sections: readonly Section[] = [
   { name: "Memory", fields: memoryFields },
   {
     name: "Persistence",
-    fields: ({ facts }) => [
+    fields: ({ serverInfo }) => [
       // ioredis waits until this field is 0. A node opens its ports only after it has recovered its data.
       ["loading", 0],
       ["async_loading", 0],
       ["rdb_changes_since_last_save", 0],
       ["rdb_bgsave_in_progress", 0],
       // Every acknowledged write is already on disk.
-      ["rdb_last_save_time", seconds(facts.wallMs())],
+      ["rdb_last_save_time", seconds(serverInfo.wallMs())],
       ["rdb_last_bgsave_status", "ok"],
       // Redis reports -1 if there has been no background save.
       ["rdb_last_bgsave_time_sec", -1],
@@ -229,8 +229,8 @@ const sections: readonly Section[] = [
   { name: "Replication", fields: replicationFields },
   {
     name: "CPU",
-    fields: ({ facts }) => {
-      const { userSeconds, systemSeconds } = facts.cpu();
+    fields: ({ serverInfo }) => {
+      const { userSeconds, systemSeconds } = serverInfo.cpu();
       return [
         ["used_cpu_sys", systemSeconds.toFixed(6)],
         ["used_cpu_user", userSeconds.toFixed(6)],
@@ -258,8 +258,8 @@ const sections: readonly Section[] = [
   },
   {
     name: "Keyspace",
-    fields({ status, facts, keyScope }) {
-      const nowMs = facts.wallMs();
+    fields({ status, serverInfo, keyScope }) {
+      const nowMs = serverInfo.wallMs();
       const ttlMs = Math.max(0, Math.round((status.averageExpiryMs() ?? nowMs) - nowMs));
       return status.keysByDatabase(keyScope).flatMap(({ keys, expiring }, database): Field[] => {
         const average = expiring === 0 ? 0 : ttlMs;

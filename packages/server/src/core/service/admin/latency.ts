@@ -57,7 +57,7 @@ const GRAPH_ROWS = 4;
 const GRAPH_WIDTH = 80;
 
 /** Draws a column for each of the latest samples, scaled between their minimum and maximum, with its age below it. */
-function graph(args: readonly Uint8Array[], { slow, facts }: AdminSources): Reply {
+function graph(args: readonly Uint8Array[], { slow, serverInfo }: AdminSources): Reply {
   const name = nameOf(args[0] as Uint8Array);
   const event = slow.latency.events.get(name);
   if (event === undefined) return err(`No samples available for event '${utf8(args[0] as Uint8Array).slice(0, 64)}'`);
@@ -74,7 +74,7 @@ function graph(args: readonly Uint8Array[], { slow, facts }: AdminSources): Repl
   for (let row = GRAPH_ROWS - 1; row >= 0; row -= 1) {
     rows.push(heights.map((height) => BARS[Math.min(height - row * BARS.length, BARS.length - 1)] ?? " ").join(""));
   }
-  const nowSeconds = facts.wallMs() / 1000;
+  const nowSeconds = serverInfo.wallMs() / 1000;
   const ages = samples.map(({ atSeconds }) => ageText(nowSeconds - atSeconds));
   const depth = Math.max(...ages.map(({ length }) => length));
   for (let line = 0; line < depth; line += 1) rows.push(ages.map((age) => age[line] ?? " ").join(""));

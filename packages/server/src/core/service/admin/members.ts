@@ -19,11 +19,11 @@ function change(node: NodeApi, make: ChangeMembers, done: Reply = OK): AsyncRepl
   return later;
 }
 
-function joinToken({ node, access, facts }: AdminSources): AsyncReply {
+function joinToken({ node, access, serverInfo }: AdminSources): AsyncReply {
   const token = Array.from(access.secrets.randomBytes(TOKEN_BYTES), (byte) => byte.toString(16).padStart(2, "0")).join(
     "",
   );
-  const nowMs = facts.wallMs();
+  const nowMs = serverInfo.wallMs();
   const kept = { hash: access.secrets.sha256Hex(utf8Bytes(token)), untilMs: nowMs + TOKEN_MS };
   return change(node, (draft) => addToken(draft, kept, nowMs), bulkText(latin1(utf8Bytes(token))));
 }

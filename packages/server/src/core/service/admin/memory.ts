@@ -1,8 +1,8 @@
 import { integer, mapOf, type NodeHandlers, OK, type Reply, verbatim } from "../../execution/commands/index.ts";
 import type { AdminSources } from "./sources.ts";
 
-function stats({ facts, node, clients }: AdminSources): Reply {
-  const { residentBytes, heapBytes } = facts.memory();
+function stats({ serverInfo, node, clients }: AdminSources): Reply {
+  const { residentBytes, heapBytes } = serverInfo.memory();
   const { keysLed, raftMemoryBytes, store } = node.inspect();
   const fields: [string, number][] = [
     ["total.allocated", heapBytes],
@@ -22,8 +22,8 @@ const SMALL_BYTES = 256 * 1024 * 1024;
 /** MEMORY DOCTOR reports it if the client buffers hold more than this. */
 const UNUSUAL_CLIENTS_BYTES = 64 * 1024 * 1024;
 
-function doctor({ facts, clients }: AdminSources): Reply {
-  const { residentBytes, heapBytes } = facts.memory();
+function doctor({ serverInfo, clients }: AdminSources): Reply {
+  const { residentBytes, heapBytes } = serverInfo.memory();
   const findings: string[] = [];
   const { totalBytes } = clients.buffers();
   if (totalBytes > UNUSUAL_CLIENTS_BYTES) {

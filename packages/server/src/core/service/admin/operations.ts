@@ -25,8 +25,8 @@ const DEBUG_REFUSED = err(
 const isLocal = (address: string): boolean =>
   address.startsWith("127.") || address.startsWith("[::1]") || address.startsWith("[::ffff:127.");
 
-function debug(args: readonly Uint8Array[], client: Caller, { facts, node }: AdminSources): Reply {
-  const { debugCommand } = facts;
+function debug(args: readonly Uint8Array[], client: Caller, { serverInfo, node }: AdminSources): Reply {
+  const { debugCommand } = serverInfo;
   const allowed = debugCommand === "yes" || (debugCommand === "local" && isLocal(client.socket.remoteAddress));
   if (!allowed) return DEBUG_REFUSED;
   const [name, value, ...rest] = args as [Uint8Array, Uint8Array | undefined];
@@ -44,7 +44,7 @@ function debug(args: readonly Uint8Array[], client: Caller, { facts, node }: Adm
   if (!/^\d{1,5}(\.\d{1,6})?$/.test(text)) return err("value is not a valid float");
   const ms = Number(text) * 1000;
   if (ms > DEBUG_SLEEP_MS_MAX) return err(`DEBUG SLEEP takes at most ${DEBUG_SLEEP_MS_MAX / 1000} seconds`);
-  facts.stall(ms);
+  serverInfo.stall(ms);
   return OK;
 }
 
@@ -64,16 +64,16 @@ function role({ node }: AdminSources): Reply {
 }
 
 /** Replies with the Unix time in seconds, and the microseconds within that second. */
-function time({ facts }: AdminSources): Reply {
-  const microseconds = Math.floor(facts.wallMs() * 1000);
+function time({ serverInfo }: AdminSources): Reply {
+  const microseconds = Math.floor(serverInfo.wallMs() * 1000);
   return array([bulkText(String(Math.floor(microseconds / 1e6))), bulkText(String(microseconds % 1e6))]);
 }
 
 export const operationsHandlers = (sources: AdminSources): NodeHandlers<Caller> => ({
   debug: (args, client) => debug(args, client, sources),
   // Every acknowledged write is already on disk.
-  lastsave: () => integer(Math.floor(sources.facts.wallMs() / 1000)),
-  lolwut: () => verbatim(`sherd ${sources.facts.version}: a few shards, every write on most of them.\n`),
+  lastsave: () => integer(Math.floor(sources.serverInfo.wallMs() / 1000)),
+  lolwut: () => verbatim(`sherd ${sources.serverInfo.version}: a few shards, every write on most of them.\n`),
   role: () => role(sources),
   time: () => time(sources),
 });

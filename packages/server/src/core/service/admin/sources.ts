@@ -10,7 +10,7 @@ import type { Settings } from "./settings/index.ts";
 export type DebugCommand = "no" | "local" | "yes";
 
 /** Information about the process, and operations on it, that core cannot provide because it has no I/O. */
-export interface ServerFacts {
+export interface ServerInfo {
   /** The version of sherd. */
   readonly version: string;
   readonly processId: number;
@@ -70,7 +70,7 @@ export interface ClientStatisticsSource {
 /** The state that the administrative commands read and change. */
 export interface AdminSources {
   readonly node: NodeApi;
-  readonly facts: ServerFacts;
+  readonly serverInfo: ServerInfo;
   readonly access: Access;
   readonly settings: Settings;
   readonly slow: SlowCommands;

@@ -109,7 +109,7 @@ export class ClientReaper {
 
   /** Without this, clients that have no password could use up all connections. */
   #closeUnauthenticated(): void {
-    const oldestMs = this.#shared.facts.wallMs() - UNAUTHENTICATED_MS_MAX;
+    const oldestMs = this.#shared.serverInfo.wallMs() - UNAUTHENTICATED_MS_MAX;
     for (const client of this.#shared.all) {
       if (client.user !== undefined || client.openedMs > oldestMs) continue;
       this.closedIdle += 1;

@@ -312,7 +312,7 @@ export class CommandIntake {
   }
 
   #feedMonitors(spec: CommandSpec, args: readonly Uint8Array[]): void {
-    this.#shared.monitors.show(this.#client, spec, args, this.#shared.facts.wallMs());
+    this.#shared.monitors.show(this.#client, spec, args, this.#shared.serverInfo.wallMs());
   }
 
   /** Starts a request that may be an EXEC. */

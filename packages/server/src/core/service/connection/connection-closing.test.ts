@@ -62,7 +62,7 @@ test("a notification for a disconnected client is passed on to the next blocked 
   node.answer();
   const [asked] = node.waiting;
   client.connection.onEnd();
-  asked?.complete(encodeKeyOffer({ at: 0, most: 1 }));
+  asked?.complete(encodeKeyOffer({ at: 0, countMax: 1 }));
   const passed = node.waiting.at(-1) as Request;
   expect([passed.spec, decodeKeyWait(passed.slot, passed.args).leftMs]).toEqual([KEY_WAIT, 0]);
   passed.complete({ type: "integer", value: 0 });

@@ -34,7 +34,7 @@ export class Connection extends Client implements ScheduledWork {
   #draining = false;
 
   constructor(id: number, socket: ClientSocket, redirect: boolean, shared: SharedState, localCommands: LocalCommands) {
-    super(id, socket, redirect, shared, shared.access, shared.facts.wallMs(), shared.nowMs);
+    super(id, socket, redirect, shared, shared.access, shared.serverInfo.wallMs(), shared.nowMs);
     this.#shared = shared;
     this.#intake = new CommandIntake(this, shared, localCommands);
   }
@@ -164,7 +164,7 @@ export class Connection extends Client implements ScheduledWork {
     if (!this.closed && this.replies.dropIfNeeded(request)) return this.#schedule();
     this.#shared.timer.completed(request);
     if (request.traced)
-      this.#shared.monitors.showScriptCalls(this, request.reply as Reply, this.#shared.facts.wallMs());
+      this.#shared.monitors.showScriptCalls(this, request.reply as Reply, this.#shared.serverInfo.wallMs());
     this.#intake.onCompleted(request);
     if (this.closed) return;
     if (!this.replies.complete(request)) {

@@ -1,6 +1,6 @@
 import { LEADERLESS_HOLD_MS } from "../../base/index.ts";
 import type { NodeApi } from "../../node/index.ts";
-import type { ServerFacts } from "../admin/index.ts";
+import type { ServerInfo } from "../admin/index.ts";
 import { ClientReaper } from "./client-reaper.ts";
 import { ClientStatisticsView } from "./client-statistics.ts";
 import { Connection } from "./connection.ts";
@@ -22,8 +22,8 @@ export class Connections extends SharedState {
    */
   #usersDeadlineMs: number | undefined;
 
-  constructor(node: NodeApi, facts: ServerFacts) {
-    super(node, facts);
+  constructor(node: NodeApi, serverInfo: ServerInfo) {
+    super(node, serverInfo);
     this.access.update(node.map?.users?.list, node.mapIsCurrent);
     node.onMap(() => this.#onMap());
     node.onIterationEnd(() => this.#onIterationEnd());

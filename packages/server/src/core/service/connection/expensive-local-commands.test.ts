@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { ADMISSION_LIMITS } from "../../execution/admission/index.ts";
-import type { ServerFacts } from "../admin/index.ts";
+import type { ServerInfo } from "../admin/index.ts";
 import type { FakeClient } from "./testing/fake-client.ts";
 import type { FakeNodeOptions } from "./testing/fake-node.ts";
 import { type World, world } from "./testing/world.ts";
@@ -9,7 +9,7 @@ import { TRANSACTION_LOCAL_MS_MAX } from "./transactions/queued.ts";
 /** The simulated duration of INFO cpu and PUBLISH. */
 function busy(tookMs: number, options: FakeNodeOptions = {}): World {
   let nowMs = 0;
-  const cpu = (): ReturnType<ServerFacts["cpu"]> => {
+  const cpu = (): ReturnType<ServerInfo["cpu"]> => {
     nowMs += tookMs;
     return { userSeconds: 0, systemSeconds: 0 };
   };

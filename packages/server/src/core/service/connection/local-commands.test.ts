@@ -2,14 +2,14 @@ import { expect, test } from "vitest";
 import { allCommands } from "../../execution/commands/index.ts";
 import { COMMAND_ARGS_MAX } from "../../execution/resp/request-parser.ts";
 import { Connections } from "./connections.ts";
-import { FakeClient, type Shown, testFacts } from "./testing/fake-client.ts";
+import { FakeClient, type Shown, testServerInfo } from "./testing/fake-client.ts";
 import { FakeNode, hexId } from "./testing/fake-node.ts";
 
 const NODES = [{ clusterPort: 7379 }, { clusterPort: 7380 }, { clusterPort: 7381, host: "10.0.0.3" }];
 
 function connect(shards = 3): { client: FakeClient; node: FakeNode; connections: Connections } {
   const node = new FakeNode({ nodes: NODES, shards });
-  const connections = new Connections(node, testFacts);
+  const connections = new Connections(node, testServerInfo);
   return { client: new FakeClient(connections, true), node, connections };
 }
 
@@ -154,7 +154,7 @@ test("CLUSTER SLOTS lists a node as a replica only if it leads no shard", () => 
 
 test("CLUSTER SHARDS does not report a hostname as an IP address", () => {
   const client = new FakeClient(
-    new Connections(new FakeNode({ nodes: [{ clusterPort: 7379, host: "node-1.example" }] }), testFacts),
+    new Connections(new FakeNode({ nodes: [{ clusterPort: 7379, host: "node-1.example" }] }), testServerInfo),
     true,
   );
   client.ask("HELLO", "3");

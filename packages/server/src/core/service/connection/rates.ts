@@ -17,7 +17,7 @@ export class Rates {
 
   /** Must be called about once a second, with the time since the last call. */
   measure(elapsedMs: number): void {
-    const { commands, inputBytes, outputBytes, facts } = this.#shared;
+    const { commands, inputBytes, outputBytes, serverInfo } = this.#shared;
     const rate = (now: number, before: number): number => Math.round(((now - before) * 1000) / elapsedMs);
     this.commandsPerSecond = rate(commands, this.#commands);
     this.inputBytesPerSecond = rate(inputBytes, this.#inputBytes);
@@ -25,6 +25,6 @@ export class Rates {
     this.#commands = commands;
     this.#inputBytes = inputBytes;
     this.#outputBytes = outputBytes;
-    this.memoryPeakBytes = Math.max(this.memoryPeakBytes, facts.memory().heapBytes);
+    this.memoryPeakBytes = Math.max(this.memoryPeakBytes, serverInfo.memory().heapBytes);
   }
 }

@@ -1,13 +1,13 @@
 import { expect, test } from "vitest";
 import { Connections } from "./connections.ts";
-import { FakeClient, testFacts } from "./testing/fake-client.ts";
+import { FakeClient, testServerInfo } from "./testing/fake-client.ts";
 import { FakeNode } from "./testing/fake-node.ts";
 
 const SET_AND_GET = "redis.call('set', KEYS[1], ARGV[1]) return redis.call('get', KEYS[1])";
 const SHA_OF_RETURN_1 = "e0e1f9fabfc9d4800c877a703b823ac0578ff8db";
 
 function connect(...rules: readonly string[]): FakeClient {
-  const connections = new Connections(new FakeNode({ shards: 1 }), testFacts);
+  const connections = new Connections(new FakeNode({ shards: 1 }), testServerInfo);
   const admin = new FakeClient(connections);
   if (rules.length === 0) return admin;
   expect(admin.ask("ACL", "SETUSER", "alice", "on", ">pw", ...rules)).toBe("OK");

@@ -93,7 +93,7 @@ test("a client that never reads is closed at its limit, and the log says why", (
   expect(it.another().ask("CLIENT", "LIST")).toContain(` qbuf=${BACKLOG_BYTES_MAX + CHUNK.length} `);
   flood(it, [it.client], TICK_MS);
   expect(it.client.destroyed).toBe(true);
-  expect(it.node.complaints).toMatchObject([
+  expect(it.node.warnings).toMatchObject([
     { message: expect.stringMatching(/does not read its replies.*one client/), limitBytes: BACKLOG_BYTES_MAX },
   ]);
   expect(infoOf(it.another().ask("INFO"))).toMatchObject({
@@ -113,7 +113,7 @@ test("when the node's buffer is full, the client with the largest backlog is clo
   expect([it.connections.backlogs.bytes, late.paused]).toEqual([256 * MIB + CHUNK.length, true]);
   flood(it, [], 2 * TICK_MS);
   expect([it.client.destroyed, late.destroyed, late.paused, worker.destroyed]).toEqual([true, false, false, false]);
-  expect(it.node.complaints).toMatchObject([{ message: expect.stringContaining("all clients together") }]);
+  expect(it.node.warnings).toMatchObject([{ message: expect.stringContaining("all clients together") }]);
 });
 
 test("an unauthenticated client gets only a small backlog", () => {
@@ -123,7 +123,7 @@ test("an unauthenticated client gets only a small backlog", () => {
   flood(it, [it.client], STALL_MS_MAX);
   expect(buffered(it.client)).toBe(BACKLOG_BYTES_FREE + CHUNK.length);
   flood(it, [it.client], TICK_MS);
-  expect(it.node.complaints).toMatchObject([{ message: expect.stringContaining("an unauthenticated client") }]);
+  expect(it.node.warnings).toMatchObject([{ message: expect.stringContaining("an unauthenticated client") }]);
   expect(it.client.destroyed).toBe(true);
 });
 

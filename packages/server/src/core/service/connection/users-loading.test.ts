@@ -69,7 +69,7 @@ test("while the meta group stays unreachable, only a previously known password i
   expect(early.take()).toEqual([LOADING, LOADING, LOADING, "OK", LOADING, expect.stringMatching(/^-EXECABORT/)]);
   const guesser = another();
   for (let n = 0; n < AUTH_FAILURES_MAX; n += 1) expect(guesser.ask("AUTH", "alice", `guess ${n}`)).toEqual(LOADING);
-  expect([guesser.closed, node.complaints, connections.access.log.entries]).toEqual([true, [], []]);
+  expect([guesser.closed, node.warnings, connections.access.log.entries]).toEqual([true, [], []]);
   const stranger = another();
   expect(stranger.ask("PING")).toEqual(LOADING);
   node.hearOfMap();

@@ -10,7 +10,7 @@ import { testSecrets } from "../../execution/acl/testing/rules.ts";
 import { UNAUTHENTICATED_ARG_BYTES_MAX } from "../../execution/resp/request-parser.ts";
 import { CLIENTS_CHECK_MS, UNAUTHENTICATED_MS_MAX } from "./client-reaper.ts";
 import { Connections } from "./connections.ts";
-import { FakeClient, testFacts } from "./testing/fake-client.ts";
+import { FakeClient, testServerInfo } from "./testing/fake-client.ts";
 import { FakeNode } from "./testing/fake-node.ts";
 import { readBefore } from "./testing/world.ts";
 
@@ -19,7 +19,7 @@ const WRONG = "-WRONGPASS invalid username-password pair or user is disabled.";
 
 function start(...users: string[]): { node: FakeNode; connect: () => FakeClient; admin: FakeClient } {
   const node = new FakeNode({ nodes: [{ clusterPort: 7379 }, { clusterPort: 7380 }], shards: 1 });
-  const connections = new Connections(node, testFacts);
+  const connections = new Connections(node, testServerInfo);
   const admin = new FakeClient(connections);
   for (const user of users) expect(admin.ask("ACL", "SETUSER", ...user.split(" "))).toBe("OK");
   return { node, connect: () => new FakeClient(connections), admin };
@@ -79,7 +79,7 @@ test("an unauthenticated client has smaller input limits than an authenticated o
 test("when connections are scarce, unauthenticated clients are disconnected", () => {
   const node = new FakeNode({ shards: 1 });
   let wallMs = 1_000_000;
-  const connections = new Connections(node, { ...testFacts, wallMs: () => wallMs });
+  const connections = new Connections(node, { ...testServerInfo, wallMs: () => wallMs });
   const admin = new FakeClient(connections);
   expect(admin.ask("CONFIG", "SET", "maxclients", "4")).toBe("OK");
   expect(admin.ask("ACL", "SETUSER", "default", ">secret")).toBe("OK");
@@ -209,8 +209,8 @@ test("a connection is closed after too many wrong passwords", () => {
     expect(client.ask("AUTH", `guess ${n}`)).toBe(WRONG);
   }
   expect(client.closed).toBe(true);
-  expect(JSON.stringify(node.complaints)).not.toContain("guess");
-  expect(node.complaints[0]).toMatchObject({ user: "default", address: "127.0.0.1" });
+  expect(JSON.stringify(node.warnings)).not.toContain("guess");
+  expect(node.warnings[0]).toMatchObject({ user: "default", address: "127.0.0.1" });
 });
 
 test("SETUSER says what is wrong, changes nothing, and quotes no password", () => {
@@ -406,7 +406,7 @@ test("the limits of ACL SETUSER are checked before passwords are hashed and patt
       return testSecrets.sha256Hex(bytes);
     },
   };
-  const admin = new FakeClient(new Connections(node, { ...testFacts, secrets }));
+  const admin = new FakeClient(new Connections(node, { ...testServerInfo, secrets }));
   const many = (make: (n: number) => string, count: number): string[] =>
     Array.from({ length: count }, (_, n) => make(n));
   const tooMany = `-ERR the rules in ACL SETUSER exceed the limit of ${USER_RULES_BYTES_MAX} bytes per user`;

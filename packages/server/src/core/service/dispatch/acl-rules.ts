@@ -17,6 +17,6 @@ export function withAclRules(
   spec: CommandSpec,
   args: readonly Uint8Array[],
 ): ShardCommand | undefined {
-  if (user?.unrestricted !== false || spec.hidesKeys !== true) return undefined;
+  if (user?.unrestricted !== false || spec.hasUndeclaredKeys !== true) return undefined;
   return restrictedScript(spec, args, rightsOf(user));
 }

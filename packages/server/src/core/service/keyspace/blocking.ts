@@ -77,7 +77,7 @@ class BlockedClient {
 
   /** Sends the command. After a notification, `told` restricts it to this client's share of one key. */
   attempt(ready?: KeyOffer): void {
-    const args = ready === undefined ? this.#args : this.#blocking.from(ready.at, ready.most);
+    const args = ready === undefined ? this.#args : this.#blocking.from(ready.at, ready.countMax);
     this.#execute(this.#spec, args, (reply) => {
       if (reply.type !== "nil" && reply.type !== "nilArray") {
         if (ready !== undefined && reply.type === "error") this.#passOn(ready);
@@ -99,8 +99,11 @@ class BlockedClient {
 
   /** Passes on a notification that this client will not use, so that the next blocked client is woken immediately. */
   #passOn({ at }: KeyOffer): void {
-    const { keys, marks } = this.#blocking;
-    const only = { keys: keys.slice(at, at + 1), ...(marks && { marks: marks.slice(at, at + 1) }) };
+    const { keys, keyConditions } = this.#blocking;
+    const only = {
+      keys: keys.slice(at, at + 1),
+      ...(keyConditions && { keyConditions: keyConditions.slice(at, at + 1) }),
+    };
     this.#askLeader({ ...this.#blocking, ...only }, 0, 0, () => undefined);
   }
 

@@ -53,7 +53,7 @@ export function scriptHandlers(node: NodeApi): NodeHandlers<unknown> {
       if (args.length > 1) return SYNTAX_ERROR;
       // All shards have the same scripts, so one shard is enough.
       const later = new AsyncReply();
-      sendToShard(EVERYWHERE, node, scripts.kept, 0 as Slot, args, (reply) => later.complete(reply));
+      sendToShard(EVERYWHERE, node, scripts.list, 0 as Slot, args, (reply) => later.complete(reply));
       return later;
     },
     // A script runs to completion before the node handles another command, and it stops by itself at its limit.

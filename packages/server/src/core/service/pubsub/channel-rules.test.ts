@@ -1,6 +1,6 @@
 import { beforeEach, expect, test } from "vitest";
 import { Connections } from "../connection/connections.ts";
-import { FakeClient, testFacts } from "../connection/testing/fake-client.ts";
+import { FakeClient, testServerInfo } from "../connection/testing/fake-client.ts";
 import { FakeNode } from "../connection/testing/fake-node.ts";
 
 let node: FakeNode;
@@ -9,7 +9,7 @@ let alice: FakeClient;
 
 beforeEach(() => {
   node = new FakeNode();
-  const connections = new Connections(node, testFacts);
+  const connections = new Connections(node, testServerInfo);
   admin = new FakeClient(connections);
   alice = new FakeClient(connections);
   admin.ask("ACL", "SETUSER", "alice", "on", ">pw", "+@all", "~*", "resetchannels", "&news.*", "&jobs");

@@ -1,7 +1,7 @@
 import { beforeEach, expect, test } from "vitest";
 import { utf8Bytes } from "../../base/index.ts";
 import { Connections } from "../connection/connections.ts";
-import { FakeClient, testFacts } from "../connection/testing/fake-client.ts";
+import { FakeClient, testServerInfo } from "../connection/testing/fake-client.ts";
 import { FakeNode } from "../connection/testing/fake-node.ts";
 import {
   SUBSCRIBER_UNREAD_BYTES_MAX,
@@ -14,7 +14,7 @@ let node: FakeNode;
 let connections: Connections;
 beforeEach(() => {
   node = new FakeNode();
-  connections = new Connections(node, testFacts);
+  connections = new Connections(node, testServerInfo);
 });
 
 const subscriber = (channel: string): FakeClient => {
@@ -55,7 +55,7 @@ test("a subscriber that does not read is closed above the hard limit, without af
   expect(publish("c")).toBe(1);
   expect(connections.size).toBe(1);
   expect(connections.pubsub.unread.bytes).toBe(0);
-  expect(node.complaints).toMatchObject([{ key: "slow subscriber", client: lazy.connection.id, closedSinceStart: 1 }]);
+  expect(node.warnings).toMatchObject([{ key: "slow subscriber", client: lazy.connection.id, closedSinceStart: 1 }]);
 });
 
 test("a subscriber that does not read is closed when it is above the soft limit for long, not when it catches up in time", () => {

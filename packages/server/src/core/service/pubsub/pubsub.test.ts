@@ -3,7 +3,7 @@ import { beforeEach, describe, expect, test } from "vitest";
 import { CHANNEL_BYTES_MAX, slot, utf8Bytes } from "../../base/index.ts";
 import { REPLY_UNCOPIED_BYTES_MIN } from "../../execution/resp/reply-writer.ts";
 import { Connections } from "../connection/connections.ts";
-import { FakeClient, type Shown, testFacts } from "../connection/testing/fake-client.ts";
+import { FakeClient, type Shown, testServerInfo } from "../connection/testing/fake-client.ts";
 import { FakeNode, type FakeNodeOptions } from "../connection/testing/fake-node.ts";
 import { Subscriber } from "./index.ts";
 import { CONNECTION_SUBSCRIPTIONS_MAX, PATTERNS_STEPS_MAX } from "./pubsub.ts";
@@ -13,7 +13,7 @@ let connections: Connections;
 
 function begin(options: FakeNodeOptions = {}): void {
   node = new FakeNode(options);
-  connections = new Connections(node, testFacts);
+  connections = new Connections(node, testServerInfo);
 }
 beforeEach(() => begin());
 

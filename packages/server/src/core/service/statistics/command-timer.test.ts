@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import type { Reply } from "../../execution/commands/index.ts";
 import { Connections } from "../connection/connections.ts";
-import { FakeClient, testFacts } from "../connection/testing/fake-client.ts";
+import { FakeClient, testServerInfo } from "../connection/testing/fake-client.ts";
 import { FakeNode } from "../connection/testing/fake-node.ts";
 import { SLOW_REPORTS_MAX, SLOW_REPORTS_PER_TICK } from "./command-timer.ts";
 
@@ -18,7 +18,7 @@ interface World {
 function world({ redirect = false } = {}): World {
   let nowMs = 3e9;
   const node = new FakeNode({ manual: true, shards: 1 });
-  const connections = new Connections(node, { ...testFacts, uptimeMs: () => nowMs });
+  const connections = new Connections(node, { ...testServerInfo, uptimeMs: () => nowMs });
   return {
     node,
     connections,

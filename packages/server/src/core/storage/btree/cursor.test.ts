@@ -8,7 +8,7 @@ test("a scan over pages that are not in memory restarts only a few times, not on
   const value = new TreeValue(
     shapes,
     undefined,
-    { peekPage: () => undefined, page: () => undefined, newValue: () => 1 },
+    { peekPage: () => undefined, page: () => undefined, allocateValueId: () => 1 },
     slot(0),
   );
   const tree = value.tree(0);
@@ -28,7 +28,7 @@ test("a scan over pages that are not in memory restarts only a few times, not on
   const store = {
     peekPage: () => undefined,
     page: (_slot: Slot, _value: number, number: number) => page(number),
-    newValue: () => 1,
+    allocateValueId: () => 1,
   };
   const walk = (): number => {
     const found = new TreeValue(shapes, payload, store, slot(0)).tree(0);

@@ -261,7 +261,7 @@ export abstract class Cursor<From extends Pages = Pages> {
   seekAt(index: number): boolean {
     let left = index;
     let number = this.rootNumber;
-    let members = this.count;
+    let elementCount = this.count;
     for (let depth = 0; ; depth += 1) {
       const page = this.pageOf(number);
       if (levelOf(page) === 0) {
@@ -270,18 +270,18 @@ export abstract class Cursor<From extends Pages = Pages> {
       }
       // Scan from the nearer end, because lists and streams are read at both ends.
       let entry = 0;
-      if (left < members / 2) {
+      if (left < elementCount / 2) {
         for (let below = subtreeCountAt(page, 0); left >= below; below = subtreeCountAt(page, entry)) {
           left -= below;
           entry += 1;
         }
       } else {
         entry = entriesOf(page) - 1;
-        let first = members - subtreeCountAt(page, entry);
+        let first = elementCount - subtreeCountAt(page, entry);
         for (; first > left; first -= subtreeCountAt(page, entry)) entry -= 1;
         left -= first;
       }
-      members = subtreeCountAt(page, entry);
+      elementCount = subtreeCountAt(page, entry);
       this.#enter(depth, number, page, entry);
       number = childAt(page, entry);
     }
@@ -373,9 +373,9 @@ export abstract class Cursor<From extends Pages = Pages> {
   }
 
   /** Advances by the given number of elements. Returns false if that is past the end. */
-  skip(members: number): boolean {
-    const entry = (this.at[this.depth] as number) + members;
-    if (entry >= entriesOf(this.path[this.depth] as Uint8Array)) return this.seekAt(this.rank() + members);
+  skip(elementCount: number): boolean {
+    const entry = (this.at[this.depth] as number) + elementCount;
+    if (entry >= entriesOf(this.path[this.depth] as Uint8Array)) return this.seekAt(this.rank() + elementCount);
     this.at[this.depth] = entry;
     return true;
   }
@@ -418,9 +418,9 @@ export abstract class Cursor<From extends Pages = Pages> {
   }
 
   /** The current leaf's element count, its size, and the total size of its overflow pages. */
-  get leaf(): { readonly members: number; readonly bytes: number; readonly restBytes: number } {
+  get leaf(): { readonly elementCount: number; readonly bytes: number; readonly restBytes: number } {
     const page = this.path[this.depth] as Uint8Array;
-    return { members: entriesOf(page), bytes: page.length, restBytes: overflowBytesOf(page) };
+    return { elementCount: entriesOf(page), bytes: page.length, restBytes: overflowBytesOf(page) };
   }
 
   // --- the current element

@@ -25,7 +25,7 @@ export interface PageContent {
   readonly level: number;
   readonly entries: number;
   /** For an inner page: its children and the element count that it records for each. */
-  readonly children: readonly { readonly page: number; readonly members: number }[];
+  readonly children: readonly { readonly page: number; readonly elementCount: number }[];
   /** The overflow pages of its entries. */
   readonly overflowPages: readonly number[];
   /** The sort keys of the entries. In an inner page, the first one is meaningless. */
@@ -40,7 +40,8 @@ export function inspectPage(page: Uint8Array): PageContent {
   return {
     level,
     entries,
-    children: level === 0 ? [] : numbers.map((at) => ({ page: childAt(page, at), members: subtreeCountAt(page, at) })),
+    children:
+      level === 0 ? [] : numbers.map((at) => ({ page: childAt(page, at), elementCount: subtreeCountAt(page, at) })),
     overflowPages: numbers.map((at) => overflowPageAt(page, at)).filter((rest) => rest !== 0),
     sortKeys: numbers.map((at) => {
       const body = bodyAt(page, at);

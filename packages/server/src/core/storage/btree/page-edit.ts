@@ -96,9 +96,9 @@ export class PageEdit {
   }
 
   /** Adds to the element count of an inner page's entry. */
-  static ofCount(number: number, page: Uint8Array, entry: number, members: number): PageEdit {
+  static ofCount(number: number, page: Uint8Array, entry: number, elementCount: number): PageEdit {
     const edit = new PageEdit("inner", number, page, entry, 0, 0);
-    edit.counts = [entry, members];
+    edit.counts = [entry, elementCount];
     return edit;
   }
 

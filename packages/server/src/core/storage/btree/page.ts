@@ -67,29 +67,29 @@ export const childAt = (page: Uint8Array, entry: number): number => u32At(page, 
 export const subtreeCountAt = (page: Uint8Array, entry: number): number => u32At(page, slotEndAt(page, entry) - 4);
 
 /** Sets an entry's element count in place. That is safe because replies never reference counts. */
-export const setSubtreeCount = (page: Uint8Array, entry: number, members: number): void =>
-  putU32(page, slotEndAt(page, entry) - 4, members);
+export const setSubtreeCount = (page: Uint8Array, entry: number, elementCount: number): void =>
+  putU32(page, slotEndAt(page, entry) - 4, elementCount);
 
-export function addSubtreeCount(page: Uint8Array, entry: number, members: number): void {
+export function addSubtreeCount(page: Uint8Array, entry: number, elementCount: number): void {
   const at = slotEndAt(page, entry) - 4;
-  putU32(page, at, u32At(page, at) + members);
+  putU32(page, at, u32At(page, at) + elementCount);
 }
 
 export function membersOf(page: Uint8Array): number {
   const entries = entriesOf(page);
   if (levelOf(page) === 0) return entries;
-  let members = 0;
-  for (let i = 0; i < entries; i += 1) members += subtreeCountAt(page, i);
-  return members;
+  let elementCount = 0;
+  for (let i = 0; i < entries; i += 1) elementCount += subtreeCountAt(page, i);
+  return elementCount;
 }
 
 /** Returns the number of elements in the subtrees before this entry of an inner page. */
 export function membersBefore(page: Uint8Array, entry: number): number {
   const slotBytes = slotBytesOf(page);
   const first = HEAD_BYTES + keyBytesOf(page) + 6;
-  let members = 0;
-  for (let at = first, end = first + entry * slotBytes; at < end; at += slotBytes) members += u32At(page, at);
-  return members;
+  let elementCount = 0;
+  for (let at = first, end = first + entry * slotBytes; at < end; at += slotBytes) elementCount += u32At(page, at);
+  return elementCount;
 }
 
 export function emptyPage(level: number, keyBytes: number): Uint8Array {

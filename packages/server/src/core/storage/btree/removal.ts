@@ -164,21 +164,21 @@ export abstract class TreeWithRemoval extends Cursor<ValuePages> {
    * Removes a batch of distinct elements, which must all exist. `order` lists their indexes in tree order. Only
    * affected pages are read.
    */
-  removeAll(members: ElementBatch, order: Uint32Array): void {
+  removeAll(elements: ElementBatch, order: Uint32Array): void {
     if (order.length === 0) return;
     if (order.length === this.count) return this.clear();
-    this.#removeBelow(this.rootNumber, members, order);
+    this.#removeBelow(this.rootNumber, elements, order);
     this.count -= order.length;
     this.#shrinkRoot();
   }
 
-  #removeBelow(number: number, members: ElementBatch, order: Uint32Array): Left {
+  #removeBelow(number: number, elements: ElementBatch, order: Uint32Array): Left {
     const page = this.pageOf(number);
-    if (levelOf(page) > 0) return this.#removeFromChildren(number, page, members, order);
+    if (levelOf(page) > 0) return this.#removeFromChildren(number, page, elements, order);
     const entries: number[] = [];
     for (let i = 0, entry = 0; i < order.length; i += 1, entry += 1) {
       const member = order[i] as number;
-      const [key, tail] = [members.keyOf(member), members.tailOf(member)];
+      const [key, tail] = [elements.keyOf(member), elements.tailOf(member)];
       while (this.compare(page, entry, key, tail) < 0) entry += 1;
       entries.push(entry);
     }
@@ -189,17 +189,17 @@ export abstract class TreeWithRemoval extends Cursor<ValuePages> {
     return left.length < this.shape.leafBytes / UNDERFULL_DIVISOR ? "little" : "enough";
   }
 
-  #removeFromChildren(number: number, page: Uint8Array, members: ElementBatch, order: Uint32Array): Left {
+  #removeFromChildren(number: number, page: Uint8Array, elements: ElementBatch, order: Uint32Array): Left {
     const entries = entriesOf(page);
     const changed = copyOf(page);
     const left = new Array<Left>(entries).fill("enough");
     let missing: unknown;
     for (let from = 0; from < order.length; ) {
-      const entry = this.#childWith(page, members, order[from] as number);
-      const to = entry + 1 === entries ? order.length : this.#firstFrom(page, entry + 1, members, order, from);
+      const entry = this.#childWith(page, elements, order[from] as number);
+      const to = entry + 1 === entries ? order.length : this.#firstFrom(page, entry + 1, elements, order, from);
       const number = childAt(page, entry);
       try {
-        left[entry] = this.#removeBelow(number, members, order.subarray(from, to));
+        left[entry] = this.#removeBelow(number, elements, order.subarray(from, to));
       } catch (error) {
         // Continue with the other children, so that all missing pages are fetched together.
         if (!(error instanceof PageMissing)) throw error;
@@ -228,19 +228,19 @@ export abstract class TreeWithRemoval extends Cursor<ValuePages> {
   }
 
   /** Returns the entry of an inner page whose subtree contains the element. */
-  #childWith(page: Uint8Array, members: ElementBatch, member: number): number {
-    const entry = this.lower(page, members.keyOf(member), members.tailOf(member));
+  #childWith(page: Uint8Array, elements: ElementBatch, member: number): number {
+    const entry = this.lower(page, elements.keyOf(member), elements.tailOf(member));
     return this.found || entry === 0 ? entry : entry - 1;
   }
 
   /** Returns the first position in `order`, starting at `from`, whose element is not less than the entry. */
-  #firstFrom(page: Uint8Array, entry: number, members: ElementBatch, order: Uint32Array, from: number): number {
+  #firstFrom(page: Uint8Array, entry: number, elements: ElementBatch, order: Uint32Array, from: number): number {
     let low = from;
     let high = order.length;
     while (low < high) {
       const middle = (low + high) >>> 1;
       const member = order[middle] as number;
-      if (this.compare(page, entry, members.keyOf(member), members.tailOf(member)) > 0) low = middle + 1;
+      if (this.compare(page, entry, elements.keyOf(member), elements.tailOf(member)) > 0) low = middle + 1;
       else high = middle;
     }
     return low;
@@ -339,12 +339,12 @@ export abstract class TreeWithRemoval extends Cursor<ValuePages> {
       second = splice(second, 0, 1, { key, body, child: childAt(second, 0), below: subtreeCountAt(second, 0) });
       moved = 1;
     }
-    const members = subtreeCountAt(page, entry) + subtreeCountAt(page, entry + 1);
+    const elementCount = subtreeCountAt(page, entry) + subtreeCountAt(page, entry + 1);
     this.put(left, join(first, second));
     this.pages.delete(right);
     if (moved === 0) this.pages.deleteOverflowPages(page, entry + 1, entry + 2);
     const changed = splice(page, entry + 1, 1, undefined);
-    setSubtreeCount(changed, entry, members);
+    setSubtreeCount(changed, entry, elementCount);
     this.put(number, changed);
   }
 }

@@ -30,7 +30,7 @@ function valueWith(members: number): {
   const value = new TreeValue(
     SHAPES,
     undefined,
-    { peekPage: () => undefined, page: () => undefined, newValue: () => 5 },
+    { peekPage: () => undefined, page: () => undefined, allocateValueId: () => 5 },
     SLOT,
   );
   const [tree, other] = value.trees as [Tree, Tree];
@@ -40,7 +40,7 @@ function valueWith(members: number): {
   }
   other.seekAt(0);
   other.insert(NONE, NONE, Uint8Array.of(1, 2, 3));
-  value.added = Uint8Array.of(9);
+  value.typeData = Uint8Array.of(9);
   const { payload, pages } = value.save();
   return { head: payload.slice(), pages };
 }
@@ -112,7 +112,7 @@ class Kept {
     const store = {
       peekPage: () => undefined,
       page: (_: unknown, __: number, number: number) => this.page(number),
-      newValue: () => 5,
+      allocateValueId: () => 5,
     };
     const value = new TreeValue(SHAPES, this.head, store, SLOT);
     const tree = value.tree(0);
@@ -139,7 +139,7 @@ class Kept {
     const edit = tree.removing();
     if (edit === undefined) return this.removeLong(at);
     this.small += 1;
-    stored.note(0, edit, -1);
+    stored.recordEdit(0, edit, -1);
     stored.changePages();
     const { headEdit } = stored;
     const buffer = new Uint8Array(Math.max(headEdit.before, headEdit.after));

@@ -19,11 +19,11 @@ function countsOf(page: number, edits: readonly PageEdit[]): number[] | undefine
 /** The store that holds the pages of all collections. */
 export interface StoredPages {
   /** Returns undefined, and queues the page for fetching, if the page is not in memory. */
-  page(slot: Slot, value: number, page: number): Uint8Array | undefined;
+  page(slot: Slot, valueId: number, page: number): Uint8Array | undefined;
   /** See `PagesAhead.peek`. */
-  peekPage(slot: Slot, value: number, page: number, bytes: number): Uint8Array | undefined;
+  peekPage(slot: Slot, valueId: number, page: number, bytes: number): Uint8Array | undefined;
   /** Applies an edit to a page that `page` has returned. */
-  editPage(slot: Slot, value: number, edit: PageEdit): void;
+  editPage(slot: Slot, valueId: number, edit: PageEdit): void;
 }
 
 /**
@@ -115,7 +115,7 @@ export class StoredTree extends Cursor {
    * Appends to `to` the leaf edit and the count edits of the pages above it. `delta` is the change in the element
    * count.
    */
-  gather(edit: PageEdit, delta: number, to: PageEdit[]): void {
+  collectEdits(edit: PageEdit, delta: number, to: PageEdit[]): void {
     to.push(edit);
     if (delta === 0) return;
     for (let above = this.depth - 1; above >= 0; above -= 1) {
@@ -215,11 +215,11 @@ export class StoredValue implements Pages {
   }
 
   /** Records an edit at the cursor of tree `number`. `delta` is the change in that tree's element count. */
-  note(number: number, edit: PageEdit, delta: number): void {
+  recordEdit(number: number, edit: PageEdit, delta: number): void {
     const tree = this.trees[number] as StoredTree;
     const start = this.#starts[number] as number;
     if (tree.isLeaf) return this.headEdit.root(start, edit);
-    tree.gather(edit, delta, this.#edits);
+    tree.collectEdits(edit, delta, this.#edits);
     if (delta !== 0) this.headEdit.count(start, delta);
   }
 

@@ -20,7 +20,7 @@ class OpenPage {
   #bodyBytes = 0;
   entries = 0;
   /** The number of elements in the page's subtree. */
-  members = 0;
+  elementCount = 0;
   /** The lower bound of the elements in the page's subtree. */
   boundKey: Uint8Array;
   boundTail: Uint8Array = EMPTY_BYTES;
@@ -45,7 +45,7 @@ class OpenPage {
   addMember(list: ElementBatch, member: number, pages: ValuePages, limit: number): void {
     const tailBytes = list.tailBytesOf(member);
     list.copyKey(member, this.#slots, this.#beginEntry());
-    this.members += 1;
+    this.elementCount += 1;
     if (needsOverflowPage(this.#shape, tailBytes, list.valueBytes, limit))
       return this.#addBody(pages.bodyOf(this.#shape, list.tailOf(member), list.valueOf(member), limit));
     const bodies = this.#bodies;
@@ -57,15 +57,15 @@ class OpenPage {
     this.#bodyBytes += U16_BYTES + tailBytes + list.valueBytes;
   }
 
-  addChild(key: Uint8Array, body: Uint8Array, child: number, members: number): void {
+  addChild(key: Uint8Array, body: Uint8Array, child: number, elementCount: number): void {
     const slots = this.#slots;
     const at = this.#beginEntry();
     slots.set(key, at);
     for (let i = 0, from = at + this.#keyBytes + U16_BYTES; i < 4; i += 1) {
       slots[from + i] = child >>> (8 * i);
-      slots[from + 4 + i] = members >>> (8 * i);
+      slots[from + 4 + i] = elementCount >>> (8 * i);
     }
-    this.members += members;
+    this.elementCount += elementCount;
     this.#addBody(body);
   }
 
@@ -94,7 +94,7 @@ class OpenPage {
     this.boundTail = boundTail;
     this.entries = 0;
     this.#bodyBytes = 0;
-    this.members = 0;
+    this.elementCount = 0;
   }
 }
 
@@ -131,7 +131,7 @@ export class TreeBuilder {
 
   /** Stores a finished page and adds it to its parent. */
   #close(open: OpenPage): void {
-    const { boundKey, boundTail, members } = open;
+    const { boundKey, boundTail, elementCount } = open;
     const child = this.#pages.add(open.page());
     const level = this.#open.indexOf(open) + 1;
     let parent = this.#open[level];
@@ -145,6 +145,6 @@ export class TreeBuilder {
     }
     // The first entry of a page needs no separator, because the parent holds that bound.
     const tail = parent.entries === 0 ? EMPTY_BYTES : boundTail;
-    parent.addChild(boundKey, this.#pages.bodyOf(this.#shape, tail, EMPTY_BYTES, INNER_BYTES), child, members);
+    parent.addChild(boundKey, this.#pages.bodyOf(this.#shape, tail, EMPTY_BYTES, INNER_BYTES), child, elementCount);
   }
 }

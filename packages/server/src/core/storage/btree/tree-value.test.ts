@@ -5,7 +5,7 @@ import { NO_STORE, TreeValue } from "./index.ts";
 test("a saved payload spans an entire buffer only if it owns that buffer", () => {
   const saved = (length: number, byte: number): Uint8Array => {
     const value = new TreeValue([{ keyBytes: 0, leafBytes: 256 }], undefined, NO_STORE, slot(0));
-    value.added = new Uint8Array(length).fill(byte);
+    value.typeData = new Uint8Array(length).fill(byte);
     return value.save().payload;
   };
   for (let length = 3_900; length < 9_000; length += 1) {

@@ -57,7 +57,7 @@ export class TreeValue {
   /** The earliest expiry of any element, in log time, or 0 if no element has a TTL. */
   nextExpiryMs = 0;
   /** The type-specific data. */
-  added: Uint8Array = EMPTY_BYTES;
+  typeData: Uint8Array = EMPTY_BYTES;
   readonly #store: PageStore;
   readonly #shapes: readonly Shape[];
   readonly #payload: Uint8Array;
@@ -96,7 +96,7 @@ export class TreeValue {
       at += 2 + (u16At(payload, at) || 4);
     }
     this.#starts[this.#stored] = at;
-    if (at < payload.length) this.added = payload.subarray(at);
+    if (at < payload.length) this.typeData = payload.subarray(at);
   }
 
   get trees(): readonly Tree[] {
@@ -152,7 +152,7 @@ export class TreeValue {
       if (!tree.isLeaf) pages.put(rootNumber(i), tree.root);
       else if (this.#wasPage(i)) pages.delete(rootNumber(i));
     }
-    const id = this.id === 0 && pages.changes.size > 0 ? this.#store.newValue() : this.id;
+    const id = this.id === 0 && pages.changes.size > 0 ? this.#store.allocateValueId() : this.id;
     let trees = this.#shapes.length;
     while (trees > 1 && this.countOf(trees - 1) === 0) trees -= 1;
     out.reset();
@@ -168,7 +168,7 @@ export class TreeValue {
     if (this.nextExpiryMs !== 0) out.u64(this.nextExpiryMs);
     out.u8(trees);
     for (let i = 0; i < trees; i += 1) this.#writeTree(i);
-    out.bytes(this.added);
+    out.bytes(this.typeData);
     // Copy a payload that fills `out` exactly: a view of an entire buffer would be assumed to own it, and be kept
     // without a copy.
     const payload = out.length === out.raw.length ? out.copy() : out.view();
@@ -214,7 +214,7 @@ export interface Root {
   readonly page: number;
   /** The root itself, if it is stored inline in the head row. */
   readonly leaf: Uint8Array | undefined;
-  readonly members: number;
+  readonly elementCount: number;
 }
 
 export function rootsOf(payload: Uint8Array): Root[] {
@@ -226,7 +226,7 @@ export function rootsOf(payload: Uint8Array): Root[] {
   for (let i = 0, trees = input.u8(); i < trees; i += 1) {
     const length = input.u16();
     const leaf = length === 0 ? undefined : input.take(length);
-    roots.push({ page: rootNumber(i), leaf, members: leaf === undefined ? input.u32() : entriesOf(leaf) });
+    roots.push({ page: rootNumber(i), leaf, elementCount: leaf === undefined ? input.u32() : entriesOf(leaf) });
   }
   return roots;
 }

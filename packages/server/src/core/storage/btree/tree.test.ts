@@ -26,7 +26,7 @@ class Stored {
   readonly #store: PageStore = {
     peekPage: () => undefined,
     page: (_slot, _value, number) => this.pages.get(number) as Uint8Array,
-    newValue: () => 1,
+    allocateValueId: () => 1,
   };
 
   change<T>(run: (tree: Tree, value: TreeValue) => T): T {

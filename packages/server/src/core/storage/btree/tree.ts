@@ -60,10 +60,10 @@ export class Tree extends TreeWithRemoval {
   }
 
   /** Bulk-loads the tree, which must be empty. `order` lists the element indexes in tree order. */
-  fill(members: ElementBatch, order: Uint32Array): void {
+  fill(elements: ElementBatch, order: Uint32Array): void {
     assert(this.count === 0, "only an empty tree is filled");
-    this.put(this.rootNumber, new TreeBuilder(this.pages, this.shape).build(members, order));
-    this.count = members.count;
+    this.put(this.rootNumber, new TreeBuilder(this.pages, this.shape).build(elements, order));
+    this.count = elements.count;
   }
 
   /** Stores a changed page of the path, splits it and its ancestors as needed, and updates the counts above it. */

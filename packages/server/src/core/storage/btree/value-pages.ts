@@ -23,15 +23,15 @@ export interface Pages extends PagesAhead {
 /** The store that holds the pages of all collections. */
 export interface PageStore {
   /** Returns undefined, and queues the page for fetching, if the page is not in memory. */
-  page(slot: Slot, value: number, page: number): Uint8Array | undefined;
+  page(slot: Slot, valueId: number, page: number): Uint8Array | undefined;
   /** See `PagesAhead.peek`. */
-  peekPage(slot: Slot, value: number, page: number, bytes: number): Uint8Array | undefined;
+  peekPage(slot: Slot, valueId: number, page: number, bytes: number): Uint8Array | undefined;
   /** Returns a collection id that has never been used. */
-  newValue(): number;
+  allocateValueId(): number;
 }
 
 /** The store for temporary collections, which are never saved. */
-export const NO_STORE: PageStore = { page: () => undefined, peekPage: () => undefined, newValue: () => 0 };
+export const NO_STORE: PageStore = { page: () => undefined, peekPage: () => undefined, allocateValueId: () => 0 };
 
 /**
  * Thrown when a required page is not in memory. The command aborts without effect, and restarts once the page is

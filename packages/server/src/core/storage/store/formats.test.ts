@@ -111,7 +111,7 @@ test("a snapshot made earlier is received", () => {
 
 test("engine keys sort by keyspace, slot, class and then the bytes of the key", () => {
   const part = fc.record({
-    space: fc.integer({ min: 0, max: 0xffff_ffff }),
+    keyspace: fc.integer({ min: 0, max: 0xffff_ffff }),
     slot: fc.integer({ min: 0, max: 0xffff }),
     rowClass: fc.constantFrom(...Object.values(RowClass)),
     key: fc.uint8Array({ maxLength: 6 }).map((bytes) => latin1(bytes)),
@@ -125,11 +125,11 @@ test("engine keys sort by keyspace, slot, class and then the bytes of the key", 
   };
   fc.assert(
     fc.property(part, part, (a, b) => {
-      const [left, right] = [a, b].map((x) => rowKey(keyspaceId(x.space), slot(x.slot), x.rowClass, x.key)) as [
+      const [left, right] = [a, b].map((x) => rowKey(keyspaceId(x.keyspace), slot(x.slot), x.rowClass, x.key)) as [
         Uint8Array,
         Uint8Array,
       ];
-      const [fieldsOfA, fieldsOfB] = [a, b].map((x) => [x.space, x.slot, x.rowClass, x.key]) as [
+      const [fieldsOfA, fieldsOfB] = [a, b].map((x) => [x.keyspace, x.slot, x.rowClass, x.key]) as [
         (number | string)[],
         (number | string)[],
       ];

@@ -42,7 +42,7 @@ test("a snapshot does not grow the key index beyond its limit, and all of its ke
   const stage = world.get<Stage>((done) => store.stage(makeKeyspace(world), "snapshot", done));
   for (const chunk of chunksOf(source, from)) expect(world.get<boolean>((done) => stage.add(chunk, done))).toBe(true);
   world.done((done) => stage.commit(done));
-  expect(store.stats.filtersBytes).toBeLessThan(600_000);
+  expect(store.stats.keyIndexBytes).toBeLessThan(600_000);
   expect(read(world, stage.keyspace, "d0", "d39999", "d")).toEqual(["v", "v", null]);
 });
 

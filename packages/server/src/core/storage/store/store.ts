@@ -204,7 +204,7 @@ class NodeStore implements Store {
       cacheBytes: this.#rows.arena.cacheBytes,
       cacheBytesPeak: this.#rows.arena.cacheBytesPeak,
       pinnedBytes: this.#fetches.pinnedBlocks * this.#rows.arena.words * 4,
-      filtersBytes: this.#rows.keyIndexBytes,
+      keyIndexBytes: this.#rows.keyIndexBytes,
       cacheHits: this.#rows.hits,
       cacheMisses: this.#fetches.misses,
       engineWrites: this.#writes.durations,

@@ -397,7 +397,7 @@ export interface StoreStats {
   /** The size of the arena blocks that fetches have pinned. A block counts once for each pin. */
   readonly pinnedBytes: number;
   /** The size of the key index. */
-  readonly filtersBytes: number;
+  readonly keyIndexBytes: number;
   /** The number of calls of `get` and `head` that found their row in memory. */
   readonly cacheHits: number;
   /** The number of rows that were read from the engine. */

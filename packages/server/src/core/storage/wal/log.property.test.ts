@@ -159,7 +159,7 @@ class Owner {
 
   /** Checks that the log has all acknowledged operations, and a prefix of the others. */
   restart(crash: "process" | "power"): void {
-    this.carries += this.log.stats.carries;
+    this.carries += this.log.stats.rewrites;
     const filesMade = this.world.disk.paths().length - this.#filesAtOpen;
     this.reused += Math.max(0, this.log.stats.segments - filesMade - FILES_AHEAD_MAX);
     this.restarts += 1;

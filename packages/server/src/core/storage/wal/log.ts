@@ -220,7 +220,7 @@ class WriteAheadLog implements Log {
   }
 
   get stats(): LogStats {
-    return { ...this.#stats, carries: this.#retention.rewrites, syncs: this.#syncs };
+    return { ...this.#stats, rewrites: this.#retention.rewrites, syncs: this.#syncs };
   }
 
   // --- appending

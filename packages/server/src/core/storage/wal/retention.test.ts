@@ -133,7 +133,7 @@ test("an idle group that is rewritten during a snapshot transfer keeps the entri
   log.pin(G1, index(6));
   fill(world, log, G2, 30, true);
   world.tick(log, 30);
-  expect(log.stats.carries).toBeGreaterThanOrEqual(1);
+  expect(log.stats.rewrites).toBeGreaterThanOrEqual(1);
   expect(log.retainedBytes).toBeLessThanOrEqual((SMALL.retainedBytesMax as number) + (SMALL.segmentBytes as number));
   expect(held(log, G1)).toEqual(texts(entries(6, 8, 3)));
 });
@@ -163,7 +163,7 @@ test("idle groups are rewritten: their hard state, position and live entries out
     fill(world, log, G2, segments, true);
     world.tick(log, 30);
   }
-  expect(log.stats.carries).toBeGreaterThanOrEqual(2);
+  expect(log.stats.rewrites).toBeGreaterThanOrEqual(2);
   expect(log.retainedBytes).toBeLessThanOrEqual((SMALL.retainedBytesMax as number) + (SMALL.segmentBytes as number));
   world.disk.crash();
   const after = world.open();
@@ -251,7 +251,7 @@ test("a removed group holds nothing back", () => {
   log.remove(G1, NOOP);
   fill(world, log, G2, 12, true);
   expect(log.first(G2)).toBeGreaterThan(1);
-  expect(log.stats.carries).toBe(0);
+  expect(log.stats.rewrites).toBe(0);
 });
 
 test("a group whose entries are dropped during its rewrite keeps its position", () => {

@@ -47,7 +47,7 @@ export interface LogStats {
   /** The number of segments that were prepared, in new or recycled files. */
   readonly segments: number;
   /** The number of times that a group was rewritten in order to release old segments. */
-  readonly carries: number;
+  readonly rewrites: number;
   /** The duration of each write until it was durable. */
   readonly syncs: DurationHistogram;
 }

@@ -10,7 +10,7 @@ import {
 } from "../../../core/execution/state-machine/index.ts";
 import type { Request } from "../../../core/node/index.ts";
 import { Connections } from "../../../core/service/connection/index.ts";
-import { FakeClient, testFacts } from "../../../core/service/connection/testing/fake-client.ts";
+import { FakeClient, testServerInfo } from "../../../core/service/connection/testing/fake-client.ts";
 import { FakeNode } from "../../../core/service/connection/testing/fake-node.ts";
 import { startGrpc } from "../index.ts";
 import { SherdClient } from "../testing/sherd-client.ts";
@@ -30,7 +30,7 @@ class World {
   /** Indexed by shard. */
   openingAnswers: (Reply | undefined)[] = [];
   readonly replies: Reply[] = [];
-  readonly connections = new Connections(this.node, { ...testFacts, secrets: testSecrets });
+  readonly connections = new Connections(this.node, { ...testServerInfo, secrets: testSecrets });
   client!: SherdClient;
 
   static async start(): Promise<World> {

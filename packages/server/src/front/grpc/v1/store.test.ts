@@ -6,7 +6,7 @@ import { testSecrets } from "../../../core/execution/acl/testing/rules.ts";
 import { errorReply, restrictedScript } from "../../../core/execution/commands/index.ts";
 import type { Request } from "../../../core/node/index.ts";
 import { Connections } from "../../../core/service/connection/index.ts";
-import { FakeClient, testFacts } from "../../../core/service/connection/testing/fake-client.ts";
+import { FakeClient, testServerInfo } from "../../../core/service/connection/testing/fake-client.ts";
 import { FakeNode } from "../../../core/service/connection/testing/fake-node.ts";
 import { type CallOptions, type FinishedCall, startGrpc } from "../index.ts";
 import { BATCH_IN_FLIGHT_MAX, BATCH_OPERATIONS_MAX, BATCHES_MAX } from "../limits.ts";
@@ -97,7 +97,7 @@ test("a failure has a gRPC status, and the RESP error kind in its details", asyn
 
 test("a script is checked against its user's ACL rules", async () => {
   const node = new FakeNode();
-  const connections = new Connections(node, { ...testFacts, secrets: testSecrets });
+  const connections = new Connections(node, { ...testServerInfo, secrets: testSecrets });
   new FakeClient(connections).ask("ACL", "SETUSER", "app", "on", ">secret", "~a*", "+eval", "+get");
   const client = await serve(node, { access: connections.access });
   const given: Request[] = [];
@@ -190,7 +190,7 @@ test("a batch: values that do not fit into the reply fail, and the others are re
 
 test("ACL: calls, batch operations and streams need the permissions of their commands", async () => {
   const node = new FakeNode();
-  const connections = new Connections(node, { ...testFacts, secrets: testSecrets });
+  const connections = new Connections(node, { ...testServerInfo, secrets: testSecrets });
   const admin = new FakeClient(connections);
   admin.ask("ACL", "SETUSER", "admin", "on", "nopass", "+@all");
   admin.ask("AUTH", "admin", "");

@@ -61,7 +61,7 @@ const blocksForOne =
   (kind: RowKind) =>
   (args: Args): BlockingRequest => {
     const keys = keysBefore(args);
-    return { kind, keys, timeoutMs: parseTimeout(last(args)), most: 1, from: (at) => [arg(keys, at), last(args)] };
+    return { kind, keys, timeoutMs: parseTimeout(last(args)), countMax: 1, from: (at) => [arg(keys, at), last(args)] };
   };
 
 const LIST_KEYS = blocksForOne(RowKind.list);
@@ -101,7 +101,7 @@ const timeoutFirst = (
       COUNT,
       latin1Bytes(`${Math.min(count, most)}`),
     ];
-    return { kind, keys, timeoutMs: parseTimeout(arg(args, 0)), most: count, from };
+    return { kind, keys, timeoutMs: parseTimeout(arg(args, 0)), countMax: count, from };
   };
   return { ...numkeysLayout(1), ...blockingHooks(blocks, blocks, (args) => arg(args, 0)) };
 };

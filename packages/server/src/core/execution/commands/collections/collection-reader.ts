@@ -34,7 +34,7 @@ export abstract class CollectionReader extends StoredValue {
     const row = rowOf(context, slot, key, this.type);
     if (row === null) return false;
     this.#context = context;
-    this.open(row.payload, context.values, slotFor(slot, key));
+    this.open(row.payload, context.pages, slotFor(slot, key));
     return true;
   }
 
@@ -45,7 +45,7 @@ export abstract class CollectionReader extends StoredValue {
 
   /** Moves the cursor of a tree in hash order to a member. Returns false if the member does not exist. */
   seek(member: Uint8Array, tree: Cursor = this.tree): boolean {
-    hashMember(member, this.hashed, this.context.values.seeds);
+    hashMember(member, this.hashed, this.context.pages.seeds);
     return tree.seek(this.hashed, member);
   }
 

@@ -100,7 +100,7 @@ export class Collection {
     this.key = key;
     this.type = type;
     this.row = row;
-    this.stored = new TreeValue(type.shapes, row === null ? undefined : row.payload, context.values, slot);
+    this.stored = new TreeValue(type.shapes, row === null ? undefined : row.payload, context.pages, slot);
     this.tree = this.stored.tree(0);
     if (row !== null && context.level >= LEVEL_3 && hasLegacyId(row.payload)) {
       checkRoots(this, row.payload, type.shapes);
@@ -110,7 +110,7 @@ export class Collection {
 
   /** Returns the hash by which a member is ordered. The result is valid until the next call. */
   hash(member: Uint8Array): Uint8Array {
-    hashMember(member, hashed, this.context.values.seeds);
+    hashMember(member, hashed, this.context.pages.seeds);
     return hashed;
   }
 
@@ -226,9 +226,9 @@ function write(
     return;
   }
   const { id, pages, edits, unlinked, payload } = saved;
-  if (pages.size > 0) for (const [page, bytes] of pages) context.values.putPage(slot, id, page, bytes);
-  for (const edit of edits) context.values.editPage(slot, id, edit);
-  if (unlinked.length > 0) context.values.unlink(slot, id, unlinked);
+  if (pages.size > 0) for (const [page, bytes] of pages) context.pages.putPage(slot, id, page, bytes);
+  for (const edit of edits) context.pages.editPage(slot, id, edit);
+  if (unlinked.length > 0) context.pages.unlink(slot, id, unlinked);
   const expiry = expiresAtMs ?? (row === null ? 0 : row.expiresAtMs);
   context.put(slot, key, newRow(type.kind, expiry, context.version, payload));
 }

@@ -34,13 +34,13 @@ export function allPages(
 export function copyValue(context: CommandContext, from: Slot, row: Row, to: Slot): Row | undefined {
   const id = row.kind === RowKind.string ? 0 : idOf(row.payload);
   if (id === 0) return row;
-  const pages = allPages(row.payload, (page) => context.values.page(from, id, page));
+  const pages = allPages(row.payload, (page) => context.pages.page(from, id, page));
   if (pages === undefined) return undefined;
   let bytes = 0;
   for (const page of pages.values()) bytes += page.length;
   if (!context.charge(bytes)) return undefined;
-  const copy = context.values.newValue();
-  for (const [page, found] of pages) context.values.putPage(to, copy, page, found);
+  const copy = context.pages.allocateValueId();
+  for (const [page, found] of pages) context.pages.putPage(to, copy, page, found);
   const payload = withId(row.payload, copy);
   if (context.level >= LEVEL_3) markIdExclusive(payload, false);
   return newRow(row.kind, row.expiresAtMs, row.version, payload);

@@ -32,11 +32,11 @@ interface Original {
 
 /** Ends the command with an error if another value has overwritten a root page. The tree code could loop or throw on such a value. */
 export function checkRoots({ context, slot }: Original, payload: Uint8Array, shapes: readonly Shape[]): void {
-  for (const [tree, { page, leaf, members }] of rootsOf(payload).entries()) {
+  for (const [tree, { page, leaf, elementCount }] of rootsOf(payload).entries()) {
     if (leaf !== undefined) continue;
-    const root = context.values.page(slot, idOf(payload), page) ?? missPage();
-    if (isRootOf(root, (shapes[tree] as Shape).keyBytes, members)) continue;
-    context.values.failOnLostPage(idOf(payload));
+    const root = context.pages.page(slot, idOf(payload), page) ?? missPage();
+    if (isRootOf(root, (shapes[tree] as Shape).keyBytes, elementCount)) continue;
+    context.pages.failOnLostPage(idOf(payload));
     missPage();
   }
 }
@@ -71,7 +71,7 @@ export function moveValue(context: CommandContext, slot: Slot, key: Uint8Array, 
   const isClaimable = mayClaim(context, slot, row.payload);
   if (isClaimable === undefined) return undefined;
   if (!isClaimable) return copyValue(context, slot, row, slot);
-  context.values.putPage(slot, idOf(row.payload), CLAIM_PAGE, claimOf(key));
+  context.pages.putPage(slot, idOf(row.payload), CLAIM_PAGE, claimOf(key));
   const payload = withNextPage(row.payload, FIRST_EXCLUSIVE_PAGE);
   markIdExclusive(payload, true);
   return newRow(row.kind, row.expiresAtMs, row.version, payload);
@@ -85,26 +85,26 @@ function claimOf(key: Uint8Array): Uint8Array {
 }
 
 /** Whether the claim page is free, and each root page is the value's own or free. Returns undefined if that is not in memory. */
-function mayClaim({ values }: CommandContext, slot: Slot, payload: Uint8Array): boolean | undefined {
+function mayClaim({ pages }: CommandContext, slot: Slot, payload: Uint8Array): boolean | undefined {
   const own = valuePages(payload).map(({ page }) => page);
   // A value without pages may have an id that was never consumed, and moving it costs nothing.
   if (own.length === 0) return false;
   const others = [CLAIM_PAGE, rootNumber(0), rootNumber(1)].filter((page) => !own.includes(page));
-  const exist = others.map((page) => values.hasPage(slot, idOf(payload), page));
+  const exist = others.map((page) => pages.hasPage(slot, idOf(payload), page));
   return exist.includes(undefined) ? undefined : !exist.includes(true);
 }
 
 function underNewId({ context, slot }: Original, { id, payload, pages, edits }: Saved): Saved {
   const all =
     allPages(payload, (number) => {
-      let page = pages.get(number) ?? context.values.page(slot, id, number);
+      let page = pages.get(number) ?? context.pages.page(slot, id, number);
       for (const edit of edits) if (page !== undefined && edit.number === number) page = edit.applyToCopy(page);
       return page;
     }) ?? missPage();
   let bytes = 0;
   for (const page of all.values()) bytes += page.length;
   if (!context.charge(bytes)) missPage();
-  const newId = context.values.newValue();
+  const newId = context.pages.allocateValueId();
   const head = withId(payload, newId);
   markIdExclusive(head, false);
   return { id: newId, payload: head, pages: all, edits: [], unlinked: [] };

@@ -50,7 +50,7 @@ export function randomFields(context: CommandContext, slot: Slot, args: Args): R
  */
 function eachRandomLive(hash: Hash, count: number, visit: () => void): void {
   const { tree, context } = hash;
-  const draw = (below: number): number => Math.floor(context.values.random() * below);
+  const draw = (below: number): number => Math.floor(context.pages.random() * below);
   const given = new Set<number>();
   const isDistinct = count >= 0;
   let left = Math.min(Math.abs(count), RANDOM_MAX);

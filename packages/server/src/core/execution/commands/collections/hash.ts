@@ -192,7 +192,7 @@ export const hashCommands: readonly CommandSpec[] = defineCommands("hash", [
     keys: ONE_KEY,
     keyUses: ["RO access"],
     replies: ["array"],
-    isReplyOwn: true,
+    isReplySelfContained: true,
     run: getFields,
   },
   {
@@ -209,7 +209,7 @@ export const hashCommands: readonly CommandSpec[] = defineCommands("hash", [
     keyUses: ["RO access"],
     replies: ["map"],
     tips: [UNORDERED],
-    isReplyOwn: true,
+    isReplySelfContained: true,
     run: (context, slot, args) => getAll(context, slot, args, "both"),
   },
   {
@@ -226,7 +226,7 @@ export const hashCommands: readonly CommandSpec[] = defineCommands("hash", [
     keyUses: ["RO access"],
     replies: ["array"],
     tips: [UNORDERED],
-    isReplyOwn: true,
+    isReplySelfContained: true,
     run: (context, slot, args) => getAll(context, slot, args, "fields"),
   },
   {
@@ -243,7 +243,7 @@ export const hashCommands: readonly CommandSpec[] = defineCommands("hash", [
     keyUses: ["RO access"],
     replies: ["array"],
     tips: [UNORDERED],
-    isReplyOwn: true,
+    isReplySelfContained: true,
     run: (context, slot, args) => getAll(context, slot, args, "values"),
   },
   {

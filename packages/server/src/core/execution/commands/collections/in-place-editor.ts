@@ -39,7 +39,7 @@ export class InPlaceEditor extends CollectionReader {
 
   /** Applies a command's only edit, which is in the first tree and changes its element count by `delta`. */
   change(edit: PageEdit, delta: number): void {
-    this.note(0, edit, delta);
+    this.recordEdit(0, edit, delta);
     this.save();
   }
 

@@ -219,7 +219,7 @@ export const indexCommands: readonly CommandSpec[] = defineCommands("list", [
     keys: ONE_KEY,
     keyUses: ["RO access"],
     replies: ["array"],
-    isReplyOwn: true,
+    isReplySelfContained: true,
     parse: (args) => [parseInteger(arg(args, 1)), parseInteger(arg(args, 2))],
     run: range,
   },

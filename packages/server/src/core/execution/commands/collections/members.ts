@@ -125,10 +125,10 @@ function hashAt(key: Uint8Array): number {
  */
 function drawIndexes(value: Collection, size: number, wanted: number): Uint32Array {
   if (wanted >= size) return Uint32Array.from({ length: size }, (_, index) => index);
-  const { values } = value.context;
+  const { pages } = value.context;
   const drawn = new Set<number>();
   for (let top = size - wanted; top < size; top += 1) {
-    const index = Math.floor(values.random() * (top + 1));
+    const index = Math.floor(pages.random() * (top + 1));
     drawn.add(drawn.has(index) ? top : index);
   }
   return Uint32Array.from(drawn).sort();
@@ -140,7 +140,7 @@ function drawIndexes(value: Collection, size: number, wanted: number): Uint32Arr
  */
 export function eachRandom(value: Collection, tree: Tree, count: number, visit: () => void): void {
   if (count < 0) {
-    const draw = (): number => Math.floor(value.context.values.random() * tree.count);
+    const draw = (): number => Math.floor(value.context.pages.random() * tree.count);
     return eachDrawn(tree, Math.min(-count, RANDOM_MAX), draw, (index) => {
       tree.seekAt(index);
       visit();

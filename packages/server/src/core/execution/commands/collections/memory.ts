@@ -34,7 +34,7 @@ function leavesBytes(tree: Tree, samples: number, pageBytes: number): number {
   const { count } = tree;
   let bytes = 0;
   if (samples === 0 || samples >= count) {
-    for (let at = 0; at < count; at += tree.leaf.members) {
+    for (let at = 0; at < count; at += tree.leaf.elementCount) {
       tree.seekAt(at);
       bytes += pageBytes + tree.leaf.bytes + tree.leaf.restBytes;
     }
@@ -43,7 +43,7 @@ function leavesBytes(tree: Tree, samples: number, pageBytes: number): number {
   for (let sample = 0; sample < samples; sample += 1) {
     tree.seekAt(Math.floor(((sample + 0.5) * count) / samples));
     const { leaf } = tree;
-    bytes += (pageBytes + leaf.bytes + leaf.restBytes) / leaf.members;
+    bytes += (pageBytes + leaf.bytes + leaf.restBytes) / leaf.elementCount;
   }
   return (bytes / samples) * count;
 }

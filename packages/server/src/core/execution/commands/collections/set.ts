@@ -287,7 +287,7 @@ export const setCommands: readonly CommandSpec[] = defineCommands("set", [
     keyUses: ["RO access"],
     replies: ["set"],
     tips: [UNORDERED],
-    isReplyOwn: true,
+    isReplySelfContained: true,
     run: allMembers,
   },
   {

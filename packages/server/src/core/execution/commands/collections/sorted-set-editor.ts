@@ -29,7 +29,7 @@ class SortedSetEditor extends SortedSetReader {
     if (byMember !== this.tree) {
       const edit = before === undefined ? this.inserting(member, key, byMember) : byMember.replacing(key);
       if (edit === undefined) return false;
-      this.note(MEMBERS, edit, before === undefined ? 1 : 0);
+      this.recordEdit(MEMBERS, edit, before === undefined ? 1 : 0);
     }
     this.save();
     return true;
@@ -40,7 +40,7 @@ class SortedSetEditor extends SortedSetReader {
     tree.seek(key, member);
     const edit = tree.inserting(key, member, EMPTY_BYTES);
     if (edit === undefined) return false;
-    this.note(SCORES, edit, 1);
+    this.recordEdit(SCORES, edit, 1);
     return true;
   }
 
@@ -52,12 +52,12 @@ class SortedSetEditor extends SortedSetReader {
     const removed = tree.removing();
     if (removed === undefined) return false;
     if (tree.leafNumber !== leafNumber) {
-      this.note(SCORES, removed, -1);
+      this.recordEdit(SCORES, removed, -1);
       return isInserted;
     }
     // The insertion and the removal are in the same leaf, so they must be combined into one edit.
     this.beginChange();
-    this.note(SCORES, tree.moving(entry, after, member), 0);
+    this.recordEdit(SCORES, tree.moving(entry, after, member), 0);
     return true;
   }
 
@@ -67,12 +67,12 @@ class SortedSetEditor extends SortedSetReader {
     if (byMember !== tree) {
       const edit = byMember.removing();
       if (edit === undefined) return false;
-      this.note(MEMBERS, edit, -1);
+      this.recordEdit(MEMBERS, edit, -1);
     }
     this.seekScore(score, member);
     const edit = tree.removing();
     if (edit === undefined) return false;
-    this.note(SCORES, edit, -1);
+    this.recordEdit(SCORES, edit, -1);
     this.save();
     return true;
   }

@@ -243,7 +243,7 @@ export const rangeCommands: readonly CommandSpec[] = defineCommands("sorted-set"
     keys: ONE_KEY,
     keyUses: ["RO access"],
     replies: ["array", "pairs"],
-    isReplyOwn: true,
+    isReplySelfContained: true,
     ...readRange(GENERIC),
   },
   {
@@ -259,7 +259,7 @@ export const rangeCommands: readonly CommandSpec[] = defineCommands("sorted-set"
     keys: ONE_KEY,
     keyUses: ["RO access"],
     replies: ["array", "pairs"],
-    isReplyOwn: true,
+    isReplySelfContained: true,
     ...readRange({ isReverse: true }),
   },
   {
@@ -275,7 +275,7 @@ export const rangeCommands: readonly CommandSpec[] = defineCommands("sorted-set"
     keys: ONE_KEY,
     keyUses: ["RO access"],
     replies: ["array", "pairs"],
-    isReplyOwn: true,
+    isReplySelfContained: true,
     ...readRange({ by: "score" }),
   },
   {
@@ -291,7 +291,7 @@ export const rangeCommands: readonly CommandSpec[] = defineCommands("sorted-set"
     keys: ONE_KEY,
     keyUses: ["RO access"],
     replies: ["array", "pairs"],
-    isReplyOwn: true,
+    isReplySelfContained: true,
     ...readRange({ by: "score", isReverse: true }),
   },
   {
@@ -307,7 +307,7 @@ export const rangeCommands: readonly CommandSpec[] = defineCommands("sorted-set"
     keys: ONE_KEY,
     keyUses: ["RO access"],
     replies: ["array", "pairs"],
-    isReplyOwn: true,
+    isReplySelfContained: true,
     ...readRange({ by: "member", withScores: false }),
   },
   {
@@ -323,7 +323,7 @@ export const rangeCommands: readonly CommandSpec[] = defineCommands("sorted-set"
     keys: ONE_KEY,
     keyUses: ["RO access"],
     replies: ["array", "pairs"],
-    isReplyOwn: true,
+    isReplySelfContained: true,
     ...readRange({ by: "member", isReverse: true, withScores: false }),
   },
   {

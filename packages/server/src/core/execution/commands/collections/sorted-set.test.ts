@@ -72,7 +72,7 @@ test.each([
       expect(rows.ask("zrange z 0 -1")).toBe(listed(all.filter((name) => !inside.includes(name))));
       expect(all.filter((name) => rows.ask(`zscore z ${name}`) === "(nil)")).toEqual(inside);
       rows.ask("del z {z}to");
-      expect(rows.values.pages.size).toBe(0);
+      expect(rows.pages.pages.size).toBe(0);
     }),
   );
 });
@@ -80,7 +80,7 @@ test.each([
 test("lexicographical ranges read few pages of a large set if all scores are equal, or no bound is a member", () => {
   const rows = rowsAt(LEVEL_3);
   rows.run("zadd", "z", ...Array.from({ length: 20_000 }, (_, at) => ["0", `member-${at}`]).flat());
-  const { values } = rows;
+  const values = rows.pages;
   const read = values.page.bind(values);
   let pages = 0;
   values.page = (slot, value, page) => {

@@ -86,26 +86,26 @@ function resolved(args: Args, { ids }: ReadOptions, reply: Reply): Args {
 }
 
 /** Returns the arguments for reading only the key at `at`. The appended COUNT overrides any earlier one. */
-function argsForOneKey(args: Args, { keys, ids }: ReadOptions, at: number, most: number): Args {
+function argsForOneKey(args: Args, { keys, ids }: ReadOptions, at: number, countMax: number): Args {
   const options = args.slice(0, args.length - 2 * keys.length - 1);
-  return [...options, COUNT, latin1Bytes(`${most}`), STREAMS, arg(keys, at), arg(ids, at)];
+  return [...options, COUNT, latin1Bytes(`${countMax}`), STREAMS, arg(keys, at), arg(ids, at)];
 }
 
 function blockingRequestOf(args: Args, isOfGroup: boolean): BlockingRequest | undefined {
   const options = readOptions(args, isOfGroup);
   const { keys, ids, group, blockMs, count } = options;
   if (blockMs === undefined) return undefined;
-  const most = count === 0 ? Number.POSITIVE_INFINITY : count;
-  const from = (at: number, given: number): Args => argsForOneKey(args, options, at, Math.min(most, given));
-  const wait = { kind: RowKind.stream, keys, timeoutMs: blockMs, most, from };
-  if (group !== undefined) return { ...wait, marks: keys.map(() => waitCondition(NEW_TO_GROUP, group.name)) };
+  const countMax = count === 0 ? Number.POSITIVE_INFINITY : count;
+  const from = (at: number, given: number): Args => argsForOneKey(args, options, at, Math.min(countMax, given));
+  const wait = { kind: RowKind.stream, keys, timeoutMs: blockMs, countMax, from };
+  if (group !== undefined) return { ...wait, keyConditions: keys.map(() => waitCondition(NEW_TO_GROUP, group.name)) };
   if (ids.some(isLast))
     return { ...wait, before: { spec: lastIds, args: keys, then: (reply) => resolved(args, options, reply) } };
   const after = ids.map((id) => idOf(id));
   // With an invalid ID, the command fails immediately instead of blocking.
   return after.includes(undefined)
     ? undefined
-    : { ...wait, marks: after.map((id) => waitCondition(AFTER_ID, id as EntryId)) };
+    : { ...wait, keyConditions: after.map((id) => waitCondition(AFTER_ID, id as EntryId)) };
 }
 
 /** The hooks of XREAD and XREADGROUP, whose keys are the first half of the arguments after STREAMS. */

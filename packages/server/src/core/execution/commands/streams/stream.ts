@@ -87,7 +87,7 @@ class StreamEditor extends InPlaceEditor {
     added.set(this.head.subarray(addedAt, addedAt + added.length));
     added.set(id);
     addOne(added, 2 * ID_BYTES);
-    this.note(0, edit, 1);
+    this.recordEdit(0, edit, 1);
     this.headEdit.replace(addedAt, added);
     this.save();
     return true;
@@ -121,7 +121,7 @@ export class Stream {
     this.value = value;
     this.entries = value.tree;
     if (value.row === null) return;
-    const input = new ByteReader(value.stored.added);
+    const input = new ByteReader(value.stored.typeData);
     this.lastId = input.take(ID_BYTES);
     this.maxDeletedId = input.take(ID_BYTES);
     this.added = input.u64();
@@ -177,7 +177,7 @@ export class Stream {
     out.bytes(this.maxDeletedId);
     out.u64(this.added);
     out.u32(this.nextNumber);
-    this.value.stored.added = out.copy();
+    this.value.stored.typeData = out.copy();
     return this.value;
   }
 

@@ -71,8 +71,8 @@ test("commands on a large stream and group read only a few pages", () => {
   for (let at = 0; at < 20_000; at += 1) rows.run("xadd", "s", `${at + 1}-0`, "f", "v".repeat(20));
   rows.ask("xgroup create s g 0");
   rows.ask("xreadgroup group g c streams s >");
-  expect(rows.values.pages.size).toBeGreaterThan(500);
-  const { values } = rows;
+  expect(rows.pages.pages.size).toBeGreaterThan(500);
+  const values = rows.pages;
   const read = values.page.bind(values);
   let pages = 0;
   values.page = (slot, value, page) => {
@@ -142,5 +142,5 @@ test("deleting a consumer deletes its pending entries, even if they are interlea
   expect(rows.ask(`xpending s g ${NOW_MS}-10 ${NOW_MS}-29 10`)).toBe("[]");
   expect(rows.ask("xgroup delconsumer s g stays")).toBe("998");
   rows.ask("del s");
-  expect(rows.values.pages.size).toBe(0);
+  expect(rows.pages.pages.size).toBe(0);
 });

@@ -95,7 +95,7 @@ export async function compareValues(redis: RedisOracle, commands: readonly Comma
     expect(answer, `${i}: ${JSON.stringify(command)}`).toBe(comparable(command, answers[i] as string));
   }
   for (const key of rows.rows.keys()) rows.ask(`del ${key}`);
-  expect(rows.values.pages.size, "pages without a value").toBe(0);
+  expect(rows.pages.pages.size, "pages without a value").toBe(0);
 }
 
 /** Works like `compareValues` in RESP3, where maps, sets, pairs, doubles and nulls have their own types. */

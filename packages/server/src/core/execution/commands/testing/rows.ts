@@ -25,7 +25,7 @@ import {
   validateCommand,
   valueKeysOf,
 } from "../index.ts";
-import { MapValues } from "./map-values.ts";
+import { MapPages } from "./map-pages.ts";
 import { keysInMap, nameOf } from "./names.ts";
 
 /** A `CommandContext` over a map, whose log time the test controls. Keys in `absent` are treated as not in memory. */
@@ -36,7 +36,7 @@ export class Rows implements CommandContext {
   readonly latin1 = latin1;
   readonly workLeft = COMMAND_WORK_BYTES_MAX;
   readonly scripts: ShardScripts = testScripts().scripts;
-  readonly values: MapValues = new MapValues();
+  readonly pages: MapPages = new MapPages();
   readonly rows: Map<string, Row> = new Map();
   readonly absent: Set<string> = new Set();
   readonly uses: Map<string, number> = new Map();
@@ -85,7 +85,7 @@ export class Rows implements CommandContext {
     for (const { slot: at, key, row } of changes) {
       const before = this.rows.get(nameOf(at, key));
       const id = idOfRow(before);
-      if (id !== 0 && !stay.has(id)) this.values.unlink(slot(0), id, valuePages((before as Row).payload));
+      if (id !== 0 && !stay.has(id)) this.pages.unlink(slot(0), id, valuePages((before as Row).payload));
       if (row === null) this.rows.delete(nameOf(at, key));
       else this.rows.set(nameOf(at, key), { ...row, payload: row.payload.slice() });
     }

@@ -25,7 +25,7 @@ class World {
   rowsArrive = true;
   readonly fetches: (() => void)[] = [];
   pinned = 0;
-  readonly space = {
+  readonly keyspace = {
     fetch: (needs: readonly RowNeed[], done: (pins: Pins) => void, urgency: FetchUrgency): void => {
       expect(urgency).toBe("background");
       expect(needs.every(({ headOnly = false }) => headOnly === (this.what === "keys"))).toBe(true);

@@ -28,7 +28,7 @@ export const EXPIRY_LATE_MS: number = 15 * 60_000;
 
 /** What active expiry reads of the shard's state. */
 export interface ExpiryState {
-  readonly space: Keyspace;
+  readonly keyspace: Keyspace;
   readonly counts: Pick<KeyCounts, "expiring" | "hashesWithTtls">;
   /**
    * A hint for prefetching: the rows that are not in memory and that deleting the hash's fields expired by `clockMs`
@@ -129,13 +129,13 @@ export class ActiveExpiry implements LeaderJob, ScheduledWork {
   #find(): void {
     const reign = this.#reign;
     const untilMs = Math.floor(this.#node.env.wallMs());
-    const { space } = this.#state;
-    this.#node.store.findExpired(space, this.#what, this.#next ?? 0, untilMs, EXPIRY_BATCH_KEYS, (expiries) => {
-      if (this.#reign === reign) this.#found(space, expiries);
+    const { keyspace } = this.#state;
+    this.#node.store.findExpired(keyspace, this.#what, this.#next ?? 0, untilMs, EXPIRY_BATCH_KEYS, (expiries) => {
+      if (this.#reign === reign) this.#found(keyspace, expiries);
     });
   }
 
-  #found(space: Keyspace, expiries: readonly Expiry[]): void {
+  #found(keyspace: Keyspace, expiries: readonly Expiry[]): void {
     this.#next = expiries.length < EXPIRY_BATCH_KEYS ? undefined : expiries.at(-1);
     if (this.#next === undefined) {
       this.#beginMs = this.#flushedAtBeginMs;
@@ -151,7 +151,7 @@ export class ActiveExpiry implements LeaderJob, ScheduledWork {
 
   #fetch(batch: Batch, needs: readonly RowNeed[]): void {
     const reign = this.#reign;
-    this.#state.space.fetch(
+    this.#state.keyspace.fetch(
       needs,
       (pins) => {
         batch.pins.push(pins);

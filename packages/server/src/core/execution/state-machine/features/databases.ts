@@ -8,7 +8,7 @@ import type { ShardFeature, ShardState } from "../feature.ts";
  * key.
  */
 export const databaseFeature = (
-  { space, counts, context }: ShardState,
+  { keyspace, counts, context }: ShardState,
   databases: Databases,
 ): ShardFeature<"swap" | "flush"> => ({
   operations: {
@@ -22,9 +22,9 @@ export const databaseFeature = (
     flush({ slot }) {
       const isAll = !isInAnySlots(slot) || context.level === LEVEL_1;
       const database = isAll ? undefined : databases.numberOf(databaseOf(slot));
-      space.clear(database);
+      keyspace.clear(database);
       counts.clear(database);
-      context.values.clear(database);
+      context.pages.clear(database);
       context.watch?.allWritten();
       return OK;
     },

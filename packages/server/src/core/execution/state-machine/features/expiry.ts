@@ -8,9 +8,9 @@ import { ActiveExpiry, type ExpiryState } from "./active-expiry.ts";
  * reclaim space. Their slots carry the store's number of the database, as the expiry index does.
  */
 export function expiryFeature(state: ShardState): ShardFeature<"time" | "expireKey" | "expireFields"> {
-  const { space, applied, counts, context, limits } = state;
+  const { keyspace, applied, counts, context, limits } = state;
   const expiryState: ExpiryState = {
-    space,
+    keyspace,
     counts,
     missingForFields(slot, key, fieldsMax, clockMs) {
       context.setClock(applied.logTimeMs, Math.max(applied.logTimeMs, clockMs));

@@ -5,22 +5,22 @@ import { decodeLevel, type LevelState } from "../level-state.ts";
 
 /** Raises the shard's format level, and sets up the state that the new level needs. */
 export const formatLevelFeature = (
-  { space, applied, context }: ShardState,
+  { keyspace, applied, context }: ShardState,
   level: LevelState,
 ): ShardFeature<"level"> => ({
   operations: {
     level({ args: [target, seeds] }) {
-      const isRaised = level.raise(decodeLevel(target, `shard ${space.group}, index ${applied.index + 1}`));
+      const isRaised = level.raise(decodeLevel(target, `shard ${keyspace.group}, index ${applied.index + 1}`));
       // Collections exist from level 2 on and are ordered by these hash seeds, so the seeds are set only when level 1
       // ends.
-      if (isRaised && context.level === LEVEL_1 && seeds !== undefined) context.values.setSeeds(seeds);
+      if (isRaised && context.level === LEVEL_1 && seeds !== undefined) context.pages.setSeeds(seeds);
       return OK;
     },
   },
   endEntry() {
     const before = level.current;
     level.endOfEntry();
-    if (before < LEVEL_3 && level.current >= LEVEL_3) context.values.beginExclusiveIds();
+    if (before < LEVEL_3 && level.current >= LEVEL_3) context.pages.beginExclusiveIds();
   },
   save: ({ put }) => level.writeChanges(put),
 });

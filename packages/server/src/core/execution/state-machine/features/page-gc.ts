@@ -10,7 +10,7 @@ import {
 } from "../feature.ts";
 import { COLLECT_PAGES } from "../internal-commands.ts";
 import { NO_LIMITS } from "../row-context.ts";
-import type { ShardValues } from "../shard-values.ts";
+import type { ShardPages } from "../shard-pages.ts";
 
 /**
  * Garbage collection of B+tree pages. DEL, LTRIM and expiry unlink whole subtrees without reading them and put their
@@ -21,19 +21,19 @@ export const pageGcFeature = ({ context }: ShardState): ShardFeature<"collectPag
   operations: {
     collectPages() {
       context.begin(NO_LIMITS);
-      return context.values.collectSome() ? OK : NOT_RESIDENT;
+      return context.pages.collectSome() ? OK : NOT_RESIDENT;
     },
   },
-  save: ({ put }) => context.values.writeChanges(put),
-  leaderJobs: (node, replica) => [pageCollector(context.values, node, replica)],
+  save: ({ put }) => context.pages.writeChanges(put),
+  leaderJobs: (node, replica) => [pageCollector(context.pages, node, replica)],
 });
 
 /** Proposes one step at a time and at most one per tick. A step deletes up to a few thousand pages. */
-function pageCollector(values: ShardValues, { store }: JobServices, replica: JobReplica): LeaderJob {
+function pageCollector(pages: ShardPages, { store }: JobServices, replica: JobReplica): LeaderJob {
   let inFlight: InternalRequest | undefined;
   return {
     tick() {
-      if (inFlight !== undefined || !replica.accepts || !values.hasUnlinkedPages || store.full) return;
+      if (inFlight !== undefined || !replica.accepts || !pages.hasUnlinkedPages || store.full) return;
       mark("replica: unlinked pages collected");
       // The outcome does not matter, because the next tick looks at the queue again.
       const request = new InternalRequest(COLLECT_PAGES, [], () => {

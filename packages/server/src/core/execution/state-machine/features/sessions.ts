@@ -34,14 +34,14 @@ export class SessionFeature implements ShardFeature<Operation>, CommandGuard {
       readonly clientSessions?: ClientSessionLimits | undefined;
     },
   ) {
-    const { space, applied } = state;
-    const row = (name: string): Uint8Array | undefined => space.system(name);
+    const { keyspace, applied } = state;
+    const row = (name: string): Uint8Array | undefined => keyspace.system(name);
     this.#state = state;
     this.#level = level;
     this.#ofNodes = new Sessions(limits.sessions);
-    this.#ofNodes.load(space.systemNames(Sessions.rowPrefix), row);
+    this.#ofNodes.load(keyspace.systemNames(Sessions.rowPrefix), row);
     this.#ofClients = new ClientSessions(applied.logTimeMs, limits.clientSessions ?? CLIENT_SESSION_LIMITS);
-    this.#ofClients.load(space.systemNames(ClientSessions.rowPrefix), row);
+    this.#ofClients.load(keyspace.systemNames(ClientSessions.rowPrefix), row);
   }
 
   readonly operations: ShardFeature<Operation>["operations"] = {

@@ -5,7 +5,7 @@ import type { ReplySink, StateMachine } from "../types.ts";
 /** As a replica does: what the next command misses is fetched and kept until the entry is in the state. */
 export function applyEntry(
   machine: StateMachine,
-  space: Keyspace,
+  keyspace: Keyspace,
   entry: Entry,
   replies: ReplySink | undefined,
   fetch: (rows: readonly RowNeed[]) => Pins,
@@ -13,7 +13,7 @@ export function applyEntry(
   const pins: Pins[] = [];
   for (;;) {
     const missing = machine.apply(entry, replies);
-    space.applied(machine.applied.index);
+    keyspace.applied(machine.applied.index);
     if (missing === undefined) break;
     pins.push(fetch(missing));
   }

@@ -24,13 +24,13 @@ const REPLICATED_CLASSES: readonly number[] = [0x01, 0x02, 0x40, 0x42, 0x43];
 export function replay(entries: readonly Uint8Array[], limits: ShardLimits): string[] {
   const world = new World();
   const store = world.open(1 << 20);
-  const space = world.get<Keyspace>((done) =>
+  const keyspace = world.get<Keyspace>((done) =>
     store.createKeyspace(groupId(1), replicaId(1), initialSystemRows([replicaId(1)]), done),
   );
   const dependencies = { engine: testEngine, shardOf: () => groupId(1), onEffect: () => undefined };
-  const machine = new ShardStateMachine(world.env, space, commandByOpcode, undefined, limits, dependencies);
+  const machine = new ShardStateMachine(world.env, keyspace, commandByOpcode, undefined, limits, dependencies);
   const ignore = (): void => undefined;
-  space.setOwner({
+  keyspace.setOwner({
     hasRows: true,
     isOnlyCopy: false,
     onFreeze: () => machine.freeze(),
@@ -47,24 +47,24 @@ export function replay(entries: readonly Uint8Array[], limits: ShardLimits): str
     const pins: Pins[] = [];
     for (let missing = machine.apply(entry, sink); missing !== undefined; missing = machine.apply(entry, sink)) {
       const needs = missing;
-      pins.push(world.get<Pins>((arrived) => space.fetch(needs, arrived)));
+      pins.push(world.get<Pins>((arrived) => keyspace.fetch(needs, arrived)));
     }
-    space.applied(entry.index);
+    keyspace.applied(entry.index);
     for (const each of pins) each.release();
     const hash = createHash("sha256").update(out.view());
     if ((at + 1) % ROWS_EVERY === 0 || at === entries.length - 1) {
       world.done((done) => store.flush(done));
       world.settle();
-      for (const bytes of storedRows(world, space)) hash.update(bytes);
+      for (const bytes of storedRows(world, keyspace)) hash.update(bytes);
     }
     return hash.digest("hex").slice(0, 6);
   });
 }
 
-/** The keys are returned without the id of their space, which each node chooses for itself. */
-function* storedRows(world: World, space: Keyspace): Generator<Uint8Array> {
+/** The keys are returned without the id of their keyspace, which each node chooses for itself. */
+function* storedRows(world: World, keyspace: Keyspace): Generator<Uint8Array> {
   for (let database = 0; database < 16; database += 1) {
-    const id = space.database(database)?.id;
+    const id = keyspace.database(database)?.id;
     if (id === undefined) continue;
     const all = { from: keyspaceStart(id), to: keyspaceStart(id + 1), rowsMax: 1e9, bytesMax: 1e12, values: true };
     for (const [key, value] of world.get<RangeResult>((done) => world.engine.range(all, done)).rows) {

@@ -95,7 +95,7 @@ function exec(lines: readonly string[]): [opcode: number, args: Uint8Array[]] {
 /** One replica's state; it may have nothing in memory, pause behind each command, and lose its power there. */
 export class Replica {
   world: World = new World();
-  space!: Keyspace;
+  keyspace!: Keyspace;
   machine!: ShardStateMachine;
   readonly replies: Map<string, string> = new Map();
   /** Replies as they were given, with what they said then: they are sent later. */
@@ -125,11 +125,11 @@ export class Replica {
     );
   }
 
-  #begin(space: Keyspace): void {
-    this.space = space;
-    const machine = new ShardStateMachine(this.world.env, this.space, commandByOpcode, undefined, this.#limits);
+  #begin(keyspace: Keyspace): void {
+    this.keyspace = keyspace;
+    const machine = new ShardStateMachine(this.world.env, this.keyspace, commandByOpcode, undefined, this.#limits);
     this.machine = machine;
-    this.space.setOwner({
+    this.keyspace.setOwner({
       get hasRows() {
         return machine.hasRows;
       },
@@ -156,11 +156,11 @@ export class Replica {
 
   /** It goes on at another node, which has nothing but a snapshot of it. */
   move(): void {
-    const chunks = chunksOf(this.world, this.space);
+    const chunks = chunksOf(this.world, this.keyspace);
     this.world = new World();
     this.#open();
     const { world } = this;
-    const stage = world.get<Stage>((done) => world.store?.stage(this.space, "snapshot", done));
+    const stage = world.get<Stage>((done) => world.store?.stage(this.keyspace, "snapshot", done));
     for (const chunk of chunks) expect(world.get<boolean>((done) => stage.add(chunk, done))).toBe(true);
     world.done((done) => stage.commit(done));
     this.#begin(stage.keyspace);
@@ -178,11 +178,11 @@ export class Replica {
       const { commandsApplied: done } = this.machine.applied;
       const sink = { reply: (n: number, reply: Reply) => this.#said(`${at} ${n}`, this.#give(reply)) };
       const missing = this.machine.apply(next, sink, () => true);
-      this.space.applied(this.machine.applied.index);
+      this.keyspace.applied(this.machine.applied.index);
       if (missing === undefined || this.machine.applied.commandsApplied > done) release();
       if (between()) pins.length = 0;
       else if (missing !== undefined && missing.length > 0) {
-        pins.push(this.world.get<Pins>((arrived) => this.space.fetch(missing, arrived)));
+        pins.push(this.world.get<Pins>((arrived) => this.keyspace.fetch(missing, arrived)));
       }
     }
   }
@@ -222,13 +222,13 @@ export class Replica {
         return this.#give(reply);
       }
       const missing = this.machine.reads.missing;
-      pins.push(this.world.get<Pins>((done) => this.space.fetch(missing, done)));
+      pins.push(this.world.get<Pins>((done) => this.keyspace.fetch(missing, done)));
     }
   }
 
   /** Rows of this class that the engine has, of databases 0 and 1. */
   rowsOf(rowClass: number): number {
-    const spaces = [0, 1].flatMap((database) => this.space.database(database) ?? []);
+    const spaces = [0, 1].flatMap((database) => this.keyspace.database(database) ?? []);
     return spaces.reduce((sum, { id }) => {
       const [from, to] = [0, 1].map((more) => keyspaceStart(id + more)) as [Uint8Array, Uint8Array];
       const all = { from, to, rowsMax: Number.MAX_SAFE_INTEGER, bytesMax: Number.MAX_SAFE_INTEGER, values: false };

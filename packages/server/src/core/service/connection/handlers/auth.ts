@@ -75,7 +75,7 @@ function hello(args: readonly Uint8Array[], client: Client, shared: SharedState)
     ["modules", { type: "array", items: [] }],
   ];
   // The field that Redis does not have comes last, for clients that read fields by position.
-  fields.push(["sherd_version", bulkText(shared.facts.version)]);
+  fields.push(["sherd_version", bulkText(shared.serverInfo.version)]);
   return mapOf(fields);
 }
 

@@ -42,7 +42,7 @@ export function clientsMatching(args: readonly Uint8Array[], self: Client, share
   return [...shared.all].filter((client) => !(skipMe && client === self) && tests.every((test) => test(client)));
 }
 
-function testOf(option: string, value: Uint8Array, { access, facts }: SharedState): Test | Reply {
+function testOf(option: string, value: Uint8Array, { access, serverInfo }: SharedState): Test | Reply {
   const text = latin1(value);
   switch (option) {
     case "id": {
@@ -64,7 +64,7 @@ function testOf(option: string, value: Uint8Array, { access, facts }: SharedStat
         : ({ user }) => (user?.name ?? DEFAULT_USER) === text;
     case "maxage": {
       if (!/^\d{1,12}$/.test(text) || Number(text) === 0) return err("maxage is not an integer or out of range");
-      const oldestMs = facts.wallMs() - Number(text) * 1000;
+      const oldestMs = serverInfo.wallMs() - Number(text) * 1000;
       return ({ openedMs }) => openedMs <= oldestMs;
     }
     default:

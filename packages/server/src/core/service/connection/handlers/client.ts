@@ -44,7 +44,7 @@ function flagsOf({ load, subscriber, monitors, stale, blockedBy }: Client): stri
 }
 
 /** Formats one line of CLIENT LIST, with Redis' fields in Redis' order. `fd` and `events` are constants. */
-function describe(client: Client, { facts, nowMs }: SharedState): string {
+function describe(client: Client, { serverInfo, nowMs }: SharedState): string {
   const { load } = client;
   const { pendingBytes } = client.socket;
   const seconds = (ms: number): number => Math.max(0, Math.floor(ms / 1000));
@@ -62,7 +62,7 @@ function describe(client: Client, { facts, nowMs }: SharedState): string {
     ["laddr", client.socket.localAddress],
     ["fd", -1],
     ["name", client.name],
-    ["age", seconds(facts.wallMs() - client.openedMs)],
+    ["age", seconds(serverInfo.wallMs() - client.openedMs)],
     ["idle", seconds(nowMs - client.activeMs)],
     ["flags", flagsOf(client)],
     ["db", client.database],

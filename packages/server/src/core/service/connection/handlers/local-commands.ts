@@ -24,8 +24,8 @@ export class LocalCommands {
   readonly #handlers: ReadonlyMap<CommandSpec, NodeHandler<Client>>;
 
   constructor(shared: SharedState, clients: ClientStatisticsSource) {
-    const { node, facts, access, settings, slow, sinceReset, pubsub } = shared;
-    const admin = adminHandlers({ node, facts, access, settings, slow, sinceReset, pubsub, clients });
+    const { node, serverInfo, access, settings, slow, sinceReset, pubsub } = shared;
+    const admin = adminHandlers({ node, serverInfo, access, settings, slow, sinceReset, pubsub, clients });
     const keyspace = shared.dispatcher.handlers;
     this.#shared = shared;
     this.#handlers = bySpec({

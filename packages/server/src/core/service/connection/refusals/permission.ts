@@ -107,5 +107,5 @@ type Refused = Omit<Parameters<SharedState["access"]["log"]["add"]>[0], "client"
 
 function logDenial({ id, socket, name }: Client, shared: SharedState, refused: Refused): void {
   const client = `id=${id} addr=${socket.remoteAddress} laddr=${socket.localAddress} name=${name}`;
-  shared.access.log.add({ ...refused, client }, shared.facts.wallMs());
+  shared.access.log.add({ ...refused, client }, shared.serverInfo.wallMs());
 }

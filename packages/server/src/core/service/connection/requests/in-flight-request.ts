@@ -92,7 +92,7 @@ export class InFlightRequest extends ReplyEntry implements CostedRequest, TimedR
 
   /** Whether the request is a script or an EXEC, which may call other commands, including PUBLISH. */
   get mayRunScripts(): boolean {
-    return this.spec.hidesKeys === true || this.spec.commandsIn !== undefined;
+    return this.spec.hasUndeclaredKeys === true || this.spec.commandsIn !== undefined;
   }
 
   /** The command that the client sent, which is the one that ACL rules refer to. */

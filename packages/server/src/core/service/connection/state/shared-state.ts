@@ -3,7 +3,7 @@ import { Access } from "../../../execution/acl/index.ts";
 import type { CommandSpec, Reply } from "../../../execution/commands/index.ts";
 import type { InputBudget } from "../../../execution/resp/index.ts";
 import type { NodeApi } from "../../../node/index.ts";
-import { type ServerFacts, Settings } from "../../admin/index.ts";
+import { type ServerInfo, Settings } from "../../admin/index.ts";
 import { Dispatcher } from "../../dispatch/index.ts";
 import { PubSub } from "../../pubsub/index.ts";
 import { CommandStatistics, CommandTimer, ResetBaseline, SlowCommands } from "../../statistics/index.ts";
@@ -37,7 +37,7 @@ class SharedInput implements InputBudget {
 export class SharedState {
   readonly node: NodeApi;
   readonly dispatcher: Dispatcher;
-  readonly facts: ServerFacts;
+  readonly serverInfo: ServerInfo;
   readonly access: Access;
   readonly settings: Settings;
   readonly pubsub: PubSub;
@@ -65,21 +65,21 @@ export class SharedState {
   /** The clients that have work to do at the end of this event-loop iteration. */
   protected scheduled: Client[] = [];
 
-  constructor(node: NodeApi, facts: ServerFacts) {
+  constructor(node: NodeApi, serverInfo: ServerInfo) {
     this.node = node;
-    this.facts = facts;
-    this.backlogs = new Backlogs(facts.memoryLimitBytes ?? facts.memoryBytes);
-    this.access = new Access(facts.secrets);
-    this.settings = new Settings(facts.directory, facts.debugCommand);
+    this.serverInfo = serverInfo;
+    this.backlogs = new Backlogs(serverInfo.memoryLimitBytes ?? serverInfo.memoryBytes);
+    this.access = new Access(serverInfo.secrets);
+    this.settings = new Settings(serverInfo.directory, serverInfo.debugCommand);
     this.pubsub = new PubSub(node);
-    this.slow = new SlowCommands(this.settings, () => facts.wallMs());
-    this.timer = new CommandTimer(this.statistics, this.slow, () => facts.uptimeMs());
+    this.slow = new SlowCommands(this.settings, () => serverInfo.wallMs());
+    this.timer = new CommandTimer(this.statistics, this.slow, () => serverInfo.uptimeMs());
     this.waits = new ReplicaWaits(node);
-    this.timeSlice = new IntakeTimeSlice(() => facts.uptimeMs());
+    this.timeSlice = new IntakeTimeSlice(() => serverInfo.uptimeMs());
     this.dispatcher = new Dispatcher(
       node,
-      () => facts.uptimeMs(),
-      (count) => facts.secrets.randomBytes(count),
+      () => serverInfo.uptimeMs(),
+      (count) => serverInfo.secrets.randomBytes(count),
     );
   }
 

@@ -1,12 +1,12 @@
 import { encodeCommand, RespError, RespPush, RespReplyParser, type RespValue } from "@sherd/client/protocol";
 import { latin1Bytes, utf8 } from "../../../base/index.ts";
 import { testSecrets } from "../../../execution/acl/testing/rules.ts";
-import type { ServerFacts } from "../../admin/index.ts";
+import type { ServerInfo } from "../../admin/index.ts";
 import type { Connection } from "../connection.ts";
 import type { Connections } from "../connections.ts";
 import type { ClientSocket } from "../requests/index.ts";
 
-export const testFacts: ServerFacts = {
+export const testServerInfo: ServerInfo = {
   version: "0.1.0",
   processId: 42,
   system: "Test 1 x64",

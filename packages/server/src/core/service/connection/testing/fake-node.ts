@@ -21,7 +21,7 @@ import {
 } from "../../../base/index.ts";
 import { AdmissionControl } from "../../../execution/admission/index.ts";
 import { type CommandContext, movedReply, NOT_RESIDENT, OK, type Reply } from "../../../execution/commands/index.ts";
-import { MapValues } from "../../../execution/commands/testing/map-values.ts";
+import { MapPages } from "../../../execution/commands/testing/map-pages.ts";
 import { databaseIn, keyIn, keysInMap, nameOf } from "../../../execution/commands/testing/names.ts";
 import { testScripts } from "../../../execution/scripting/testing/scripts.ts";
 import {
@@ -75,7 +75,7 @@ export class FakeNode implements NodeApi {
   reply: ((request: Request) => Reply | undefined) | undefined;
   /** The messages that were published to other nodes. */
   readonly published: { readonly sharded: boolean; readonly channel: string; readonly message: string }[] = [];
-  readonly complaints: Readonly<Record<string, unknown>>[] = [];
+  readonly warnings: Readonly<Record<string, unknown>>[] = [];
   /** See `FakeNodeOptions.manual`. */
   manual: boolean;
   /** The arguments of each call of `finishUpgrade`. `unfinished` is the error that it returns. */
@@ -143,7 +143,7 @@ export class FakeNode implements NodeApi {
         }
       },
       isUnexpired: () => true,
-      values: new MapValues(),
+      pages: new MapPages(),
       slotIn: inDatabase,
       lastSwapOf: () => 0,
       keysOf: (slot) => keysInMap(rows, slot),
@@ -302,7 +302,7 @@ export class FakeNode implements NodeApi {
   }
 
   warnRateLimited(key: string, message: string, fields: Readonly<Record<string, unknown>>): void {
-    this.complaints.push({ key, message, ...fields });
+    this.warnings.push({ key, message, ...fields });
   }
 
   changeMembers(): never {

@@ -1,6 +1,6 @@
-import type { ServerFacts } from "../../admin/index.ts";
+import type { ServerInfo } from "../../admin/index.ts";
 import { Connections } from "../connections.ts";
-import { FakeClient, type Shown, testFacts } from "./fake-client.ts";
+import { FakeClient, type Shown, testServerInfo } from "./fake-client.ts";
 import { FakeNode, type FakeNodeOptions } from "./fake-node.ts";
 
 /** The connections of a fake node, with clocks that the test advances. */
@@ -18,15 +18,15 @@ export interface World {
 
 export const WALL_MS = 1_700_000_000_000;
 
-export function world(options: FakeNodeOptions = {}, facts: Partial<ServerFacts> = {}): World {
+export function world(options: FakeNodeOptions = {}, serverInfo: Partial<ServerInfo> = {}): World {
   // The clock does not start at 0, because a real monotonic clock does not.
   let nowMs = 5_000;
   const node = new FakeNode(options);
   const connections = new Connections(node, {
-    ...testFacts,
+    ...testServerInfo,
     wallMs: () => WALL_MS + nowMs,
     uptimeMs: () => nowMs,
-    ...facts,
+    ...serverInfo,
   });
   node.tick(nowMs);
   const another = (redirect = false): FakeClient => {

@@ -131,7 +131,9 @@ export class Transactions implements HeldTransaction {
     switch (spec.name) {
       case "multi":
         if (this.#multi !== undefined) return err("MULTI calls can not be nested");
-        this.#multi = new Multi(this.#client, this.#shared.input, this.#shardOf, () => this.#shared.facts.uptimeMs());
+        this.#multi = new Multi(this.#client, this.#shared.input, this.#shardOf, () =>
+          this.#shared.serverInfo.uptimeMs(),
+        );
         return OK;
       case "discard":
         if (this.#multi === undefined) return err("DISCARD without MULTI");

@@ -15,73 +15,73 @@ interface ChangedValue {
 }
 
 /** Buffers the page writes of a transaction or a script until it commits. */
-export class OverlayValues implements CollectionPages {
-  readonly #under: Pick<CommandContext, "values">;
+export class OverlayPages implements CollectionPages {
+  readonly #under: Pick<CommandContext, "pages">;
   /** False below level 3, where collections with the same id count as one even if they are in different slots. */
   readonly #isBySlot: boolean;
   readonly #changed: Map<number, ChangedValue> = new Map();
 
-  constructor(under: Pick<CommandContext, "values" | "level">) {
+  constructor(under: Pick<CommandContext, "pages" | "level">) {
     this.#under = under;
     this.#isBySlot = under.level >= LEVEL_3;
   }
 
   get seeds(): readonly [number, number] {
-    return this.#under.values.seeds;
+    return this.#under.pages.seeds;
   }
 
-  page(slot: Slot, value: number, page: number): Uint8Array | undefined {
-    return this.#find(slot, value)?.pages.get(page) ?? this.#under.values.page(slot, value, page);
+  page(slot: Slot, valueId: number, page: number): Uint8Array | undefined {
+    return this.#find(slot, valueId)?.pages.get(page) ?? this.#under.pages.page(slot, valueId, page);
   }
 
-  peekPage(slot: Slot, value: number, page: number, bytes: number): Uint8Array | undefined {
-    return this.#find(slot, value)?.pages.get(page) ?? this.#under.values.peekPage(slot, value, page, bytes);
+  peekPage(slot: Slot, valueId: number, page: number, bytes: number): Uint8Array | undefined {
+    return this.#find(slot, valueId)?.pages.get(page) ?? this.#under.pages.peekPage(slot, valueId, page, bytes);
   }
 
-  hasPage(slot: Slot, value: number, page: number): boolean | undefined {
-    const changed = this.#find(slot, value)?.pages.get(page);
-    return changed === undefined ? this.#under.values.hasPage(slot, value, page) : changed !== null;
+  hasPage(slot: Slot, valueId: number, page: number): boolean | undefined {
+    const changed = this.#find(slot, valueId)?.pages.get(page);
+    return changed === undefined ? this.#under.pages.hasPage(slot, valueId, page) : changed !== null;
   }
 
-  failOnLostPage(value: number): void {
-    this.#under.values.failOnLostPage(value);
+  failOnLostPage(valueId: number): void {
+    this.#under.pages.failOnLostPage(valueId);
   }
 
-  putPage(slot: Slot, value: number, page: number, bytes: Uint8Array | null): void {
-    this.#findOrAdd(slot, value).pages.set(page, bytes);
+  putPage(slot: Slot, valueId: number, page: number, bytes: Uint8Array | null): void {
+    this.#findOrAdd(slot, valueId).pages.set(page, bytes);
   }
 
-  editPage(slot: Slot, value: number, edit: PageEdit): void {
+  editPage(slot: Slot, valueId: number, edit: PageEdit): void {
     // The page is not read again, because the command may have reached its limits.
-    const page = this.#find(slot, value)?.pages.get(edit.number) ?? edit.page;
-    this.putPage(slot, value, edit.number, edit.applyToCopy(page));
+    const page = this.#find(slot, valueId)?.pages.get(edit.number) ?? edit.page;
+    this.putPage(slot, valueId, edit.number, edit.applyToCopy(page));
   }
 
-  unlink(slot: Slot, value: number, pages: readonly UnlinkedPage[]): void {
-    this.#findOrAdd(slot, value).cut.push(...pages);
+  unlink(slot: Slot, valueId: number, pages: readonly UnlinkedPage[]): void {
+    this.#findOrAdd(slot, valueId).cut.push(...pages);
   }
 
-  #find(slot: Slot, value: number): ChangedValue | undefined {
-    let changed = this.#changed.get(value);
+  #find(slot: Slot, valueId: number): ChangedValue | undefined {
+    let changed = this.#changed.get(valueId);
     while (changed !== undefined && this.#isBySlot && changed.slot !== slot) changed = changed.next;
     return changed;
   }
 
-  #findOrAdd(slot: Slot, value: number): ChangedValue {
-    let changed = this.#find(slot, value);
+  #findOrAdd(slot: Slot, valueId: number): ChangedValue {
+    let changed = this.#find(slot, valueId);
     if (changed === undefined) {
-      changed = { slot, pages: new Map(), cut: [], next: this.#changed.get(value), isCommitted: false };
-      this.#changed.set(value, changed);
+      changed = { slot, pages: new Map(), cut: [], next: this.#changed.get(valueId), isCommitted: false };
+      this.#changed.set(valueId, changed);
     }
     return changed;
   }
 
-  newValue(): number {
-    return this.#under.values.newValue();
+  allocateValueId(): number {
+    return this.#under.pages.allocateValueId();
   }
 
   random(): number {
-    return this.#under.values.random();
+    return this.#under.pages.random();
   }
 
   /**
@@ -90,7 +90,7 @@ export class OverlayValues implements CollectionPages {
    */
   commit(changes: readonly RowChange[]): void {
     if (this.#changed.size === 0) return;
-    const { values: under } = this.#under;
+    const { pages: under } = this.#under;
     for (const { slot, key, row } of changes) {
       if (row === null || row.kind === RowKind.string) continue;
       const id = this.#isBySlot ? exclusiveIdOf(row.payload) : idOf(row.payload);

@@ -6,7 +6,7 @@ import type { CollectionPages } from "../index.ts";
  * Stores collection pages in a map. Unlinked pages are collected at once, so every remaining page must belong to a
  * collection.
  */
-export class MapValues implements CollectionPages {
+export class MapPages implements CollectionPages {
   readonly pages: Map<string, Uint8Array> = new Map();
   /** The pages that the test treats as not in memory. */
   readonly absent: Set<string> = new Set();
@@ -14,8 +14,8 @@ export class MapValues implements CollectionPages {
   #values = 0;
   #draws = 0;
 
-  page(_slot: Slot, value: number, page: number): Uint8Array | undefined {
-    const name = `${value}:${page}`;
+  page(_slot: Slot, valueId: number, page: number): Uint8Array | undefined {
+    const name = `${valueId}:${page}`;
     if (this.absent.has(name)) return undefined;
     const bytes = this.pages.get(name);
     if (bytes === undefined) throw new Error(`there is no page ${name}`);
@@ -26,31 +26,32 @@ export class MapValues implements CollectionPages {
     return undefined;
   }
 
-  hasPage(_slot: Slot, value: number, page: number): boolean {
-    return this.pages.has(`${value}:${page}`);
+  hasPage(_slot: Slot, valueId: number, page: number): boolean {
+    return this.pages.has(`${valueId}:${page}`);
   }
 
-  failOnLostPage(value: number): void {
-    throw new Error(`value ${value} has lost a page`);
+  failOnLostPage(valueId: number): void {
+    throw new Error(`value ${valueId} has lost a page`);
   }
 
-  putPage(_slot: Slot, value: number, page: number, bytes: Uint8Array | null): void {
-    if (bytes === null) this.pages.delete(`${value}:${page}`);
-    else this.pages.set(`${value}:${page}`, bytes.slice());
+  putPage(_slot: Slot, valueId: number, page: number, bytes: Uint8Array | null): void {
+    if (bytes === null) this.pages.delete(`${valueId}:${page}`);
+    else this.pages.set(`${valueId}:${page}`, bytes.slice());
   }
 
-  editPage(slot: Slot, value: number, edit: PageEdit): void {
-    this.putPage(slot, value, edit.number, edit.applyToCopy(this.page(slot, value, edit.number) as Uint8Array));
+  editPage(slot: Slot, valueId: number, edit: PageEdit): void {
+    this.putPage(slot, valueId, edit.number, edit.applyToCopy(this.page(slot, valueId, edit.number) as Uint8Array));
   }
 
-  unlink(slot: Slot, value: number, pages: readonly UnlinkedPage[]): void {
+  unlink(slot: Slot, valueId: number, pages: readonly UnlinkedPage[]): void {
     for (const { page, hasMore, hasOverflowPages } of pages) {
-      if (hasMore) this.unlink(slot, value, pagesBelow(this.page(slot, value, page) as Uint8Array, hasOverflowPages));
-      this.putPage(slot, value, page, null);
+      if (hasMore)
+        this.unlink(slot, valueId, pagesBelow(this.page(slot, valueId, page) as Uint8Array, hasOverflowPages));
+      this.putPage(slot, valueId, page, null);
     }
   }
 
-  newValue(): number {
+  allocateValueId(): number {
     this.#values += 1;
     return this.#values;
   }

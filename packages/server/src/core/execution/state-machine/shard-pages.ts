@@ -57,8 +57,8 @@ export interface PageBudget {
  * Stores the B+tree pages of collections as rows. It also owns the counter of value ids and the queues of unlinked
  * pages. All of this is replicated state, so a replica that installs a snapshot continues the garbage collection.
  */
-export class ShardValues implements CollectionPages {
-  readonly #space: Keyspace;
+export class ShardPages implements CollectionPages {
+  readonly #keyspace: Keyspace;
   readonly #budget: PageBudget;
   readonly #name: Uint8Array = new Uint8Array(10);
   readonly #recent: RecentPages = new RecentPages();
@@ -66,8 +66,8 @@ export class ShardValues implements CollectionPages {
    * The running command's reply holds no references into pages, so the pages that it reads may later be changed in
    * place.
    */
-  isReplyOwn = false;
-  #nextValue = 1;
+  isReplySelfContained = false;
+  #nextValueId = 1;
   /** The next id for the running command. Ids are consumed only when the command stores something under them. */
   #taken = 1;
   /** Each database has its own queue, which FLUSHDB drops with the database. */
@@ -79,15 +79,15 @@ export class ShardValues implements CollectionPages {
   #firstExclusiveId: number = Number.POSITIVE_INFINITY;
   #isFirstExclusiveIdDirty = false;
 
-  constructor(space: Keyspace, budget: PageBudget) {
-    this.#space = space;
+  constructor(keyspace: Keyspace, budget: PageBudget) {
+    this.#keyspace = keyspace;
     this.#budget = budget;
-    const exclusive = space.system(EXCLUSIVE_IDS_ROW);
+    const exclusive = keyspace.system(EXCLUSIVE_IDS_ROW);
     if (exclusive !== undefined) this.#firstExclusiveId = new ByteReader(exclusive).u64();
-    const row = space.system(ROW);
+    const row = keyspace.system(ROW);
     if (row === undefined) return;
     const input = new ByteReader(row);
-    this.#nextValue = input.u64();
+    this.#nextValueId = input.u64();
     this.#seeds = [input.u32(), input.u32()];
     while (input.remaining > 0) this.#queues.set(input.u16(), { first: input.u64(), next: input.u64() });
   }
@@ -105,14 +105,14 @@ export class ShardValues implements CollectionPages {
 
   /** The shard has reached level 3. */
   beginExclusiveIds(): void {
-    this.#firstExclusiveId = this.#nextValue;
+    this.#firstExclusiveId = this.#nextValueId;
     this.#isFirstExclusiveIdDirty = true;
   }
 
-  /** Records that a page or a head row with this id is stored, so that `newValue` never returns the id again. */
-  consumeId(value: number): void {
-    if (value < this.#nextValue) return;
-    this.#nextValue = value + 1;
+  /** Records that a page or a head row with this id is stored, so that `allocateValueId` never returns the id again. */
+  consumeId(valueId: number): void {
+    if (valueId < this.#nextValueId) return;
+    this.#nextValueId = valueId + 1;
     this.#isDirty = true;
   }
 
@@ -123,10 +123,10 @@ export class ShardValues implements CollectionPages {
 
   /** Resets the per-command state for the first or a repeated run of a command. */
   begin(): void {
-    this.isReplyOwn = false;
+    this.isReplySelfContained = false;
     this.#recent.forget();
     this.#draws = 0;
-    this.#taken = this.#nextValue;
+    this.#taken = this.#nextValueId;
   }
 
   /** How many random numbers and ids the command has drawn. A suspended transaction continues from there. */
@@ -147,42 +147,42 @@ export class ShardValues implements CollectionPages {
     return ((word ^ (word >>> 14)) >>> 0) / 2 ** 32;
   }
 
-  newValue(): number {
+  allocateValueId(): number {
     this.#taken += 1;
     return this.#taken - 1;
   }
 
-  page(slot: Slot, value: number, page: number): Uint8Array | undefined {
-    const name = this.#pageName(value, page);
-    const recent = this.#recent.read(this.#cacheSlot(slot), value, page);
+  page(slot: Slot, valueId: number, page: number): Uint8Array | undefined {
+    const name = this.#pageName(valueId, page);
+    const recent = this.#recent.read(this.#cacheSlot(slot), valueId, page);
     // Every read is charged, so that the cost of a command does not depend on this cache.
     if (recent !== undefined) return this.#budget.takePage(name, recent.length) ? recent : undefined;
     const bytes = this.#read(slot, name);
     if (bytes === null) {
-      this.failOnLostPage(value);
+      this.failOnLostPage(valueId);
       return undefined;
     }
-    if (bytes !== undefined) this.#recent.add(this.#cacheSlot(slot), value, page, this.#space.lastAddress, bytes);
+    if (bytes !== undefined) this.#recent.add(this.#cacheSlot(slot), valueId, page, this.#keyspace.lastAddress, bytes);
     return bytes;
   }
 
-  peekPage(slot: Slot, value: number, page: number, bytes: number): Uint8Array | undefined {
+  peekPage(slot: Slot, valueId: number, page: number, bytes: number): Uint8Array | undefined {
     const budget = this.#budget;
     // A run that has missed nothing decides the command's result, so it must not be affected.
     if (budget.missing.length === 0) return undefined;
     if (budget.missing.length >= COMMAND_ROWS_MAX || bytes > budget.valuesLeft) return undefined;
-    const found = this.#find(slot, this.#pageName(value, page), false);
+    const found = this.#find(slot, this.#pageName(valueId, page), false);
     if (found === undefined) budget.valuesLeft -= bytes;
     return found ?? undefined;
   }
 
-  hasPage(slot: Slot, value: number, page: number): boolean | undefined {
-    const bytes = this.#find(slot, this.#pageName(value, page), false);
+  hasPage(slot: Slot, valueId: number, page: number): boolean | undefined {
+    const bytes = this.#find(slot, this.#pageName(valueId, page), false);
     return bytes === undefined ? undefined : bytes !== null;
   }
 
-  failOnLostPage(value: number): void {
-    this.#assertMayBeLost(value);
+  failOnLostPage(valueId: number): void {
+    this.#assertMayBeLost(valueId);
     this.#budget.failOnLostPage();
   }
 
@@ -190,8 +190,8 @@ export class ShardValues implements CollectionPages {
    * Whether the running command has claimed the legacy id for the key. A claim page that it has written is in memory. An older one
    * names another key, because a key loses its legacy id with its claim. So the result does not depend on the cache.
    */
-  isClaimedBy(slot: Slot, value: number, key: Uint8Array): boolean {
-    const claim = this.#space.page(slot, this.#pageName(value, CLAIM_PAGE), false);
+  isClaimedBy(slot: Slot, valueId: number, key: Uint8Array): boolean {
+    const claim = this.#keyspace.page(slot, this.#pageName(valueId, CLAIM_PAGE), false);
     return claim !== undefined && claim !== null && bytesEqual(claim.subarray(1), key);
   }
 
@@ -201,42 +201,42 @@ export class ShardValues implements CollectionPages {
   }
 
   /** A page that is lost in any other way is lost on this replica alone, which must not go on with a different result. */
-  #assertMayBeLost(value: number): void {
-    assert(value < this.#firstExclusiveId, "every page exists that a value or another page names");
+  #assertMayBeLost(valueId: number): void {
+    assert(valueId < this.#firstExclusiveId, "every page exists that a value or another page names");
   }
 
   #read(slot: Slot, name: Uint8Array): Uint8Array | null | undefined {
-    const bytes = this.#find(slot, name, !this.isReplyOwn);
+    const bytes = this.#find(slot, name, !this.isReplySelfContained);
     return !bytes || this.#budget.takePage(name, bytes.length) ? bytes : undefined;
   }
 
   #find(slot: Slot, name: Uint8Array, isShown: boolean): Uint8Array | null | undefined {
-    const bytes = this.#space.page(slot, name, isShown);
+    const bytes = this.#keyspace.page(slot, name, isShown);
     if (bytes === undefined) this.#budget.missPage({ slot, key: this.#budget.latin1(name), isPage: true });
     return bytes;
   }
 
-  putPage(slot: Slot, value: number, page: number, bytes: Uint8Array | null): void {
+  putPage(slot: Slot, valueId: number, page: number, bytes: Uint8Array | null): void {
     this.#recent.forget();
-    this.#space.putPage(slot, this.#pageName(value, page), bytes);
-    this.consumeId(value);
+    this.#keyspace.putPage(slot, this.#pageName(valueId, page), bytes);
+    this.consumeId(valueId);
   }
 
-  editPage(slot: Slot, value: number, edit: PageEdit): void {
-    const name = this.#pageName(value, edit.number);
-    const place = this.#recent.placeToChange(this.#cacheSlot(slot), value, edit.number);
-    const room = this.#space.editInPlace(slot, name, edit.after, undefined, place);
-    if (room !== undefined) return edit.applyInPlace(room);
-    const page = this.#space.page(slot, name, false);
+  editPage(slot: Slot, valueId: number, edit: PageEdit): void {
+    const name = this.#pageName(valueId, edit.number);
+    const address = this.#recent.addressToEdit(this.#cacheSlot(slot), valueId, edit.number);
+    const buffer = this.#keyspace.editInPlace(slot, name, edit.after, undefined, address);
+    if (buffer !== undefined) return edit.applyInPlace(buffer);
+    const page = this.#keyspace.page(slot, name, false);
     assert(page !== undefined && page !== null, "who changes a page has seen it");
-    this.#space.putPage(slot, name, edit.applyToCopy(page));
+    this.#keyspace.putPage(slot, name, edit.applyToCopy(page));
   }
 
-  unlink(slot: Slot, value: number, pages: readonly UnlinkedPage[]): void {
+  unlink(slot: Slot, valueId: number, pages: readonly UnlinkedPage[]): void {
     if (pages.length === 0) return;
     const database = databaseOf(slot);
     const { first, next } = this.#queues.get(database) ?? { first: 0, next: 0 };
-    this.#space.putPage(inDatabase(database, NO_SLOT), itemName(next), encodeCut({ slot, value, pages }));
+    this.#keyspace.putPage(inDatabase(database, NO_SLOT), itemName(next), encodeCut({ slot, valueId, pages }));
     this.#setQueue(database, { first, next: next + 1 });
   }
 
@@ -269,15 +269,15 @@ export class ShardValues implements CollectionPages {
     }
     if (work.isMissing) return false;
     for (const [index, { cut, gone }] of done.entries()) {
-      for (const page of gone) this.putPage(cut.slot, cut.value, page, null);
-      this.#space.putPage(at, itemName(first + index), cut.pages.length === 0 ? null : encodeCut(cut));
+      for (const page of gone) this.putPage(cut.slot, cut.valueId, page, null);
+      this.#keyspace.putPage(at, itemName(first + index), cut.pages.length === 0 ? null : encodeCut(cut));
     }
     const isLeft = done.at(-1)?.cut.pages.length !== 0;
     this.#setQueue(database, { first: first + done.length - (isLeft ? 1 : 0), next });
     return true;
   }
 
-  #clearing({ slot, value, pages }: Cut, work: GcWork): Cleared {
+  #clearing({ slot, valueId, pages }: Cut, work: GcWork): Cleared {
     const left = [...pages];
     const gone: number[] = [];
     while (left.length > 0) {
@@ -288,12 +288,12 @@ export class ShardValues implements CollectionPages {
       work.pages += 1;
       if (!hasMore) continue;
       work.reads += 1;
-      const bytes = this.#read(slot, this.#pageName(value, page));
+      const bytes = this.#read(slot, this.#pageName(valueId, page));
       if (bytes === undefined) work.isMissing = true;
-      else if (bytes === null) this.#assertMayBeLost(value);
+      else if (bytes === null) this.#assertMayBeLost(valueId);
       else left.push(...pagesBelow(bytes, hasOverflowPages));
     }
-    return { cut: { slot, value, pages: left }, gone };
+    return { cut: { slot, valueId, pages: left }, gone };
   }
 
   /** Drops the queue of a flushed database, or of all databases. */
@@ -315,7 +315,7 @@ export class ShardValues implements CollectionPages {
     if (!this.#isDirty) return;
     this.#isDirty = false;
     const out = new ByteWriter(64);
-    out.u64(this.#nextValue);
+    out.u64(this.#nextValueId);
     for (const seed of this.#seeds) out.u32(seed);
     for (const [database, { first, next }] of this.#queues) {
       out.u16(database);
@@ -326,12 +326,12 @@ export class ShardValues implements CollectionPages {
   }
 
   /** The name is the u48 id and the u32 page number, big-endian, so that the pages of a value are stored together. */
-  #pageName(value: number, page: number): Uint8Array {
+  #pageName(valueId: number, page: number): Uint8Array {
     const name = this.#name;
-    const high = Math.floor(value / 2 ** 32);
+    const high = Math.floor(valueId / 2 ** 32);
     name[0] = high >>> 8;
     name[1] = high;
-    putU32BigEndian(name, 2, value >>> 0);
+    putU32BigEndian(name, 2, valueId >>> 0);
     putU32BigEndian(name, 6, page);
     return name;
   }
@@ -346,7 +346,7 @@ function itemName(number: number): Uint8Array {
 
 interface Cut {
   readonly slot: Slot;
-  readonly value: number;
+  readonly valueId: number;
   readonly pages: readonly UnlinkedPage[];
 }
 
@@ -368,10 +368,10 @@ const HAS_MORE = 1;
 const HAS_OVERFLOW_PAGES = 2;
 
 /** The format is u32 slot · u64 value id · (u32 page · u8 flags) for each page. */
-function encodeCut({ slot, value, pages }: Cut): Uint8Array {
+function encodeCut({ slot, valueId, pages }: Cut): Uint8Array {
   const out = new ByteWriter(12 + pages.length * 5);
   out.u32(slot);
-  out.u64(value);
+  out.u64(valueId);
   for (const { page, hasMore, hasOverflowPages } of pages) {
     out.u32(page);
     out.u8((hasMore ? HAS_MORE : 0) | (hasOverflowPages ? HAS_OVERFLOW_PAGES : 0));
@@ -382,12 +382,12 @@ function encodeCut({ slot, value, pages }: Cut): Uint8Array {
 function decodeCut(bytes: Uint8Array): Cut {
   const input = new ByteReader(bytes);
   const slot = input.u32() as Slot;
-  const value = input.u64();
+  const valueId = input.u64();
   const pages: UnlinkedPage[] = [];
   while (input.remaining > 0) {
     const page = input.u32();
     const flags = input.u8();
     pages.push({ page, hasMore: (flags & HAS_MORE) !== 0, hasOverflowPages: (flags & HAS_OVERFLOW_PAGES) !== 0 });
   }
-  return { slot, value, pages };
+  return { slot, valueId, pages };
 }
