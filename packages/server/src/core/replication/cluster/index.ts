@@ -33,7 +33,9 @@ export {
 } from "./join.ts";
 export { announceNode, changeUsers, decodeMap, emptyMap, encodeMap, usersVersion } from "./map.ts";
 export {
+  allShardsOf,
   changeMembers,
+  coordinatorOf,
   decodeMembersChange,
   encodeMembersChange,
   hostsOf,
@@ -46,6 +48,7 @@ export {
   originalIdOf,
   placementsOf,
   preferredLeader,
+  shardInfoOf,
 } from "./membership.ts";
 export { MAP_CONFLICT, MetaStateMachine, metaSystemRows, waitingMetaRows } from "./meta-state-machine.ts";
 export {

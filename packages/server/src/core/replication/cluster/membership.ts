@@ -8,7 +8,7 @@ import {
   utf8Bytes,
 } from "../../base/index.ts";
 import { fromJson } from "./json.ts";
-import type { ClusterMap, LeavingNode, Membership, NodeInfo, ReplicaInfo } from "./types.ts";
+import type { ClusterMap, LeavingNode, Membership, NodeInfo, ReplicaInfo, ShardInfo } from "./types.ts";
 
 /**
  * Number of removed replicas that a map remembers. A node that misses more removals keeps the rows of its removed
@@ -71,8 +71,19 @@ export const originalIdOf = ({ clusterId, membership }: Pick<ClusterMap, "cluste
 export const isSuccessorOf = (map: ClusterMap, known: ClusterMap): boolean =>
   map.clusterId === known.clusterId || (known.membership === undefined && map.membership?.firstId === known.clusterId);
 
+/** The shards with slots, and then those without. */
+export const allShardsOf = ({ shards, slotlessShards }: ClusterMap): readonly ShardInfo[] =>
+  slotlessShards === undefined ? shards : [...shards, ...slotlessShards];
+
+export function shardInfoOf({ shards, slotlessShards }: ClusterMap, group: GroupId): ShardInfo | undefined {
+  return shards.find((shard) => shard.group === group) ?? slotlessShards?.find((shard) => shard.group === group);
+}
+
+/** The coordinator's shard. It is added once every shard is at format level 3, and stays for ever. */
+export const coordinatorOf = (map: ClusterMap): GroupId | undefined => map.coordinator;
+
 export function placementsOf(map: ClusterMap): Placement[] {
-  return [{ group: META_GROUP, replicas: map.metaReplicas }, ...map.shards];
+  return [{ group: META_GROUP, replicas: map.metaReplicas }, ...allShardsOf(map)];
 }
 
 /** The nodes that host a replica or are assigned one. No quorum depends on any other node. */
@@ -81,7 +92,7 @@ export const hostsOf = (map: ClusterMap): ReadonlySet<NodeId> =>
 
 /** The replicas that the map plans for a group. Empty for an unknown group. */
 export function membersOf(map: ClusterMap, group: GroupId): readonly ReplicaInfo[] {
-  return group === META_GROUP ? map.metaReplicas : (map.shards.find((shard) => shard.group === group)?.replicas ?? []);
+  return group === META_GROUP ? map.metaReplicas : (shardInfoOf(map, group)?.replicas ?? []);
 }
 
 export function nodeOf(map: ClusterMap, group: GroupId, replica: ReplicaId): NodeId | undefined {

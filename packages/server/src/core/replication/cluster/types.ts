@@ -1,4 +1,4 @@
-import type { BootCounter, ClusterId, DirectoryId, GroupId, NodeId, ReplicaId } from "../../base/index.ts";
+import type { BootCounter, ClusterId, DirectoryId, GroupId, Level, NodeId, ReplicaId } from "../../base/index.ts";
 
 /** The addresses of a node. `host` is the host name or IP address that clients should use. */
 export interface NodeAddresses {
@@ -44,6 +44,18 @@ export interface ShardInfo {
   readonly replicas: readonly ReplicaInfo[];
   /** Increases with every change to the shard's slots. */
   readonly epoch: number;
+  /** Undefined for the shards of the bootstrap plan. */
+  readonly creation?: ShardCreation | undefined;
+}
+
+/** How a shard that was added to a running cluster began. It never changes. */
+export interface ShardCreation {
+  /** Index of the meta group entry that added the shard. */
+  readonly version: number;
+  /** The first Raft configuration. These replicas start with equal, empty rows; later ones start from a snapshot. */
+  readonly voters: readonly ReplicaId[];
+  /** The format level that the shard starts at. */
+  readonly level: Level;
 }
 
 /** An ACL user, as `access` reads it. Both strings hold raw bytes decoded as latin1. */
@@ -110,7 +122,12 @@ export interface ClusterMap {
   readonly version: number;
   readonly nodes: ReadonlyMap<NodeId, NodeInfo>;
   readonly metaReplicas: readonly ReplicaInfo[];
+  /** The shards that own slots. Clients are shown only these. */
   readonly shards: readonly ShardInfo[];
+  /** The shards that own no slots. Undefined until the first one is added, which needs format level 3. */
+  readonly slotlessShards?: readonly ShardInfo[] | undefined;
+  /** The slotless shard whose leader coordinates requests over several shards. */
+  readonly coordinator?: GroupId | undefined;
   /** Stays the same object until the users change. Undefined if no user was ever configured. */
   readonly users?: UserList | undefined;
   /** Undefined until the first membership change. */
