@@ -14,7 +14,7 @@ export function testBugs(bugs: readonly Bug[]): void {
   test.each(bugs)("the simulation finds it when $what ($name)", (bug) => {
     const found = findBug(bug, bug.foundBySeed, SEEDS_MAX);
     if (found === undefined) return expect.unreachable(`not found by ${SEEDS_MAX} seeds`);
-    console.log(`${bug.name}: seed ${found.seed}: ${found.violation?.promise}`);
+    console.log(`${bug.name}: seed ${found.seed}: ${found.violation?.invariant}`);
     const run = `${bug.profile} ${engineOf(bug)} ${found.seed}`;
     if (sound.has(run)) return;
     // The control run shows that the bug causes the violation, and not the simulator.

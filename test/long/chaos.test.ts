@@ -57,7 +57,7 @@ test(
     });
     const wrapCaller = (caller: Caller, at: number): Caller => (at === 0 ? staleOnce(caller, lied) : caller);
     const result = await run({ ...OPTIONS, rounds: 1 }, { print: () => {}, wrapCaller, until });
-    expect(result.failure).toMatchObject({ promise: "every key is linearizable" });
+    expect(result.failure).toMatchObject({ invariant: "every key is linearizable" });
     expect(result.verdicts?.broken).toHaveLength(1);
     const said = report(OPTIONS, result).join("\n");
     expect(said).toContain("SEED 127 FAILED: every key is linearizable");

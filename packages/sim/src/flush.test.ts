@@ -2,22 +2,22 @@ import { type Slot, slot } from "sherd/core/base";
 import { FLUSH } from "sherd/core/execution/state-machine";
 import { expect, test } from "vitest";
 import type { SimHost } from "./node/index.ts";
-import { Story } from "./testing/story.ts";
+import { Scenario } from "./testing/scenario.ts";
 
 const KEYS = Array.from({ length: 30 }, (_, at) => `k${at}`);
 const ROUNDS = 20;
 
 /** How many keys each node has, by its own state: its replica is up to date. */
-const keysOf = (story: Story): (number | undefined)[] =>
-  story.cluster.hosts.map(({ node }) => node?.replicaOf(story.group)?.stateMachine.keyspace.keys);
+const keysOf = (scenario: Scenario): (number | undefined)[] =>
+  scenario.cluster.hosts.map(({ node }) => node?.replicaOf(scenario.group)?.stateMachine.keyspace.keys);
 
 /** The checkers compare the rows that every end of a process leaves with what the entries make. */
 test.each([11n, 12n, 13n])(
   "a shard is emptied again and again while its nodes lose power: what they find is of one generation (seed %d)",
   (seed) => {
-    const story = new Story(seed);
-    const random = story.world.random.stream("story");
-    const some = (): SimHost => story.cluster.hosts[random.below(3)] as SimHost;
+    const scenario = new Scenario(seed);
+    const random = scenario.world.random.stream("story");
+    const some = (): SimHost => scenario.cluster.hosts[random.below(3)] as SimHost;
     let flushes = 0;
     const flush = (host: SimHost): void =>
       host.process?.run(() => {
@@ -32,28 +32,28 @@ test.each([11n, 12n, 13n])(
         });
       });
     for (let round = 0; round < ROUNDS; round += 1) {
-      for (const key of KEYS) story.send(some(), random.chance(0.2) ? "del" : "set", key);
-      story.pass(random.below(300));
+      for (const key of KEYS) scenario.send(some(), random.chance(0.2) ? "del" : "set", key);
+      scenario.runFor(random.below(300));
       flush(some());
-      if (random.chance(0.5)) story.send(some(), "set", `kept${round}`);
-      story.pass(random.below(60));
+      if (random.chance(0.5)) scenario.send(some(), "set", `kept${round}`);
+      scenario.runFor(random.below(60));
       if (!random.chance(0.3)) continue;
       const victim = some();
       victim.process?.crash("power");
-      story.pass(random.below(500));
+      scenario.runFor(random.below(500));
       victim.start();
     }
-    story.waitUntil("all have the same", () => {
-      const leader = story.leaders()[0]?.node?.replicaOf(story.group);
+    scenario.waitUntil("all have the same", () => {
+      const leader = scenario.leaders()[0]?.node?.replicaOf(scenario.group);
       return (
         leader !== undefined &&
-        story.cluster.hosts.every(({ node }) => node?.replicaOf(story.group)?.applied === leader.applied)
+        scenario.cluster.hosts.every(({ node }) => node?.replicaOf(scenario.group)?.applied === leader.applied)
       );
     });
     expect(flushes).toBeGreaterThan(ROUNDS / 3);
-    expect(new Set(keysOf(story)).size).toBe(1);
-    for (const host of story.cluster.hosts) host.process?.crash("power");
-    story.cluster.start();
-    story.waitUntil("a leader", () => story.leaders().length === 1);
+    expect(new Set(keysOf(scenario)).size).toBe(1);
+    for (const host of scenario.cluster.hosts) host.process?.crash("power");
+    scenario.cluster.start();
+    scenario.waitUntil("a leader", () => scenario.leaders().length === 1);
   },
 );

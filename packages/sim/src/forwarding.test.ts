@@ -2,7 +2,7 @@ import { latin1Bytes, type NodeId, observeMarks, slot } from "sherd/core/base";
 import { type CommandSpec, commandByName, type Reply } from "sherd/core/execution/commands";
 import { expect, test } from "vitest";
 import { replaceMethods, type SimHost } from "./node/index.ts";
-import { Story } from "./testing/story.ts";
+import { Scenario } from "./testing/scenario.ts";
 
 const SLOT_OF_K = slot(7629);
 
@@ -22,35 +22,35 @@ function ask(to: SimHost, name: "set" | "get" | "del" | "incr"): { reply: Reply 
 const OK = { type: "simple", text: "OK" };
 
 test("a leader whose disk is nearly full refuses a forwarded write at once, keeps its shard, and takes deletes", () => {
-  const story = new Story(11n);
-  const leader = story.leader();
-  const [other] = story.others(leader) as [SimHost];
+  const scenario = new Scenario(11n);
+  const leader = scenario.leader();
+  const [other] = scenario.others(leader) as [SimHost];
   const before = ask(other, "set");
-  story.waitUntil("it is written", () => before.reply !== undefined);
+  scenario.waitUntil("it is written", () => before.reply !== undefined);
   expect(before.reply).toEqual(OK);
   // All disks: nobody would be better off as the leader.
-  for (const host of story.cluster.hosts) if (host.node !== undefined) host.node.diskFull = true;
+  for (const host of scenario.cluster.hosts) if (host.node !== undefined) host.node.diskFull = true;
   const answers = [ask(other, "set"), ask(other, "del"), ask(other, "set")];
-  story.pass(100);
+  scenario.runFor(100);
   expect(answers.map(({ reply }) => reply)).toEqual([
     expect.objectContaining({ kind: "MISCONF" }),
     { type: "integer", value: 1 },
     expect.objectContaining({ kind: "MISCONF" }),
   ]);
-  story.pass(5_000);
-  expect(story.leaders()).toEqual([leader]);
-  for (const host of story.cluster.hosts) if (host.node !== undefined) host.node.diskFull = false;
+  scenario.runFor(5_000);
+  expect(scenario.leaders()).toEqual([leader]);
+  for (const host of scenario.cluster.hosts) if (host.node !== undefined) host.node.diskFull = false;
   const after = ask(other, "set");
-  story.pass(100);
+  scenario.runFor(100);
   expect(after.reply).toEqual(OK);
 });
 
 test("a node whose disk is nearly full forwards to a leader that has room", () => {
-  const story = new Story(12n);
-  const [full] = story.others(story.leader()) as [SimHost];
+  const scenario = new Scenario(12n);
+  const [full] = scenario.others(scenario.leader()) as [SimHost];
   if (full.node !== undefined) full.node.diskFull = true;
   const write = ask(full, "set");
-  story.pass(100);
+  scenario.runFor(100);
   expect(write.reply).toEqual(OK);
 });
 
@@ -61,7 +61,7 @@ const UNKNOWN_OPCODE = 0x7abc;
 
 test("a leader that does not know a forwarded command says so at once; the session goes on", () => {
   let rewrite = false;
-  const story = new Story(13n, {
+  const scenario = new Scenario(13n, {
     links: (links) => ({
       send(to: NodeId, message: Uint8Array) {
         const view = new DataView(message.buffer, message.byteOffset);
@@ -77,21 +77,21 @@ test("a leader that does not know a forwarded command says so at once; the sessi
       isUp: (node) => links.isUp(node),
     }),
   });
-  const [other] = story.others(story.leader()) as [SimHost];
+  const [other] = scenario.others(scenario.leader()) as [SimHost];
   rewrite = true;
   const [set, get] = [ask(other, "set"), ask(other, "get")];
-  story.pass(100);
+  scenario.runFor(100);
   expect(set.reply).toMatchObject({ kind: "ERR", text: expect.stringContaining(`command ${UNKNOWN_OPCODE}`) });
   expect(get.reply).toMatchObject({ kind: "ERR" });
   rewrite = false;
   const write = ask(other, "set");
-  story.pass(100);
+  scenario.runFor(100);
   expect(write.reply).toEqual(OK);
 });
 
 test("a duplicate of a forwarded write has no effect, even long after its reply was acknowledged", () => {
   const sent: { readonly send: () => void; readonly bytes: Uint8Array }[] = [];
-  const story = new Story(14n, {
+  const scenario = new Scenario(14n, {
     links: (links) =>
       replaceMethods(links, {
         send(to: NodeId, message: Uint8Array) {
@@ -101,10 +101,10 @@ test("a duplicate of a forwarded write has no effect, even long after its reply 
         },
       }),
   });
-  const [other] = story.others(story.leader()) as [SimHost];
+  const [other] = scenario.others(scenario.leader()) as [SimHost];
   const counted = (): unknown => {
     const answer = ask(other, "incr");
-    story.pass(100);
+    scenario.runFor(100);
     return answer.reply;
   };
   expect(counted()).toEqual({ type: "integer", value: 1 });
@@ -117,7 +117,7 @@ test("a duplicate of a forwarded write has no effect, even long after its reply 
     first?.send();
     other.node?.env.requestIteration();
   });
-  story.pass(100);
+  scenario.runFor(100);
   observeMarks(undefined);
   expect(seen).toContain("session: acknowledged command again");
   expect(counted()).toEqual({ type: "integer", value: 4 });

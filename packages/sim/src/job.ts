@@ -1,4 +1,4 @@
-import { bugByName, engineOf, wordsOf } from "./bugs/index.ts";
+import { bugByName, commandNamesOf, engineOf } from "./bugs/index.ts";
 import type { Job, Outcome } from "./jobs.ts";
 import { failureReport } from "./report.ts";
 import { type RunOptions, type RunResult, runSeed } from "./run.ts";
@@ -12,20 +12,19 @@ export function optionsOf(job: Job): RunOptions {
     shards: job.shards,
     profile: job.profile,
     engine: job.engine ?? (bug === undefined ? undefined : engineOf(bug)),
-    ...(bug === undefined ? {} : { sabotage: bug.make(), words: wordsOf(bug) }),
+    ...(bug === undefined ? {} : { sabotage: bug.make(), commandNames: commandNamesOf(bug) }),
     ...(job.onlyFaults === undefined ? {} : { onlyFaults: new Set(job.onlyFaults) }),
   };
 }
 
 /** Returns the command line that reproduces the job. */
 export function commandOf(job: Job): string {
-  const words = ["npm run sim -- --seed", job.seed, "--steps", job.steps, "--nodes", job.nodes, "--shards", job.shards];
-  if (job.profile !== undefined) words.push("--profile", job.profile);
-  if (job.engine !== undefined) words.push("--engine", job.engine);
-  if (job.bug !== undefined) words.push("--bug", job.bug);
-  if (job.onlyFaults !== undefined)
-    words.push("--faults", job.onlyFaults.length === 0 ? "none" : job.onlyFaults.join());
-  return words.join(" ");
+  const argv = ["npm run sim -- --seed", job.seed, "--steps", job.steps, "--nodes", job.nodes, "--shards", job.shards];
+  if (job.profile !== undefined) argv.push("--profile", job.profile);
+  if (job.engine !== undefined) argv.push("--engine", job.engine);
+  if (job.bug !== undefined) argv.push("--bug", job.bug);
+  if (job.onlyFaults !== undefined) argv.push("--faults", job.onlyFaults.length === 0 ? "none" : job.onlyFaults.join());
+  return argv.join(" ");
 }
 
 export function outcomeOf(job: Job, result: RunResult): Outcome {
@@ -40,7 +39,7 @@ export function outcomeOf(job: Job, result: RunResult): Outcome {
     failure:
       violation === undefined
         ? undefined
-        : { promise: violation.promise, report: failureReport(result, commandOf(job)) },
+        : { invariant: violation.invariant, report: failureReport(result, commandOf(job)) },
   };
 }
 

@@ -24,7 +24,7 @@ export interface Outcome {
   readonly undecided: number;
   readonly coverage: readonly (readonly [what: string, count: number])[];
   /** The violated invariant and the report to print, if the run failed. */
-  readonly failure: { readonly promise: string; readonly report: string } | undefined;
+  readonly failure: { readonly invariant: string; readonly report: string } | undefined;
 }
 
 export interface Workers {

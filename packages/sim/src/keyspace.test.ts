@@ -4,13 +4,13 @@ import { decodeKeyPageReply, encodeKeyPageRequest, FLUSH, KEY_PAGE } from "sherd
 import { expect, test } from "vitest";
 import { checkKey, describe as describeOperation, Histories, type Operation } from "./checkers/index.ts";
 import type { SimHost } from "./node/index.ts";
-import { Story } from "./testing/story.ts";
+import { Scenario } from "./testing/scenario.ts";
 import { call, judge } from "./workload/index.ts";
 
 const LAST_SLOT = slot(16_383);
 
 /** A cluster in which leaderships move and nodes lose power while something goes on. */
-class Troubled extends Story {
+class Troubled extends Scenario {
   readonly random = this.world.random.stream("trouble");
 
   some(): SimHost {
@@ -61,10 +61,10 @@ function flushed(histories: Histories, key: string): Operation {
 test.each([2n, 3n, 5n])(
   "a flush that nodes forward and retry happens once, at one moment for every key (seed %d)",
   (seed) => {
-    const story = new Troubled(seed);
-    const { random, world } = story;
+    const scenario = new Troubled(seed);
+    const { random, world } = scenario;
     // An answer that is lost makes its node ask again, after others' writes were answered.
-    const { network } = story.cluster;
+    const { network } = scenario.cluster;
     network.options = { ...network.options, lossProbability: 0.05 };
     const histories = new Histories(
       () => world.nowMs,
@@ -73,7 +73,7 @@ test.each([2n, 3n, 5n])(
     let done = 0;
     const flush = (): void => {
       const operations = KEYS.map((key) => flushed(histories, key));
-      story.ask(FLUSH, 0, [], (reply) => {
+      scenario.ask(FLUSH, 0, [], (reply) => {
         const outcome = judge(operations[0] as Operation, reply);
         if (outcome === "done") done += 1;
         for (const operation of operations) histories.end(operation, outcome);
@@ -81,19 +81,19 @@ test.each([2n, 3n, 5n])(
     };
     const send = (): void => {
       const key = random.pick(KEYS);
-      const to = story.some();
+      const to = scenario.some();
       const operation = histories.begin("test", key, { kind: random.chance(0.5) ? "set" : "get", keys: [key] });
       to.process?.run(() => call(to, operation, false, (reply) => histories.end(operation, judge(operation, reply))));
     };
     for (let round = 0; round < 250; round += 1) {
       for (let left = random.below(6); left > 0; left -= 1) send();
       if (random.chance(0.06)) flush();
-      story.trouble();
-      story.pass(random.below(60));
+      scenario.trouble();
+      scenario.runFor(random.below(60));
     }
-    story.over();
+    scenario.over();
     for (let left = 20; left > 0; left -= 1) send();
-    story.pass(12_000);
+    scenario.runFor(12_000);
     // Their nodes lost power before they answered.
     for (const operation of histories.open) histories.end(operation, "unknown");
     expect(done).toBeGreaterThan(3);
@@ -110,11 +110,11 @@ test.each([2n, 3n, 5n])(
 test.each([1n, 2n, 3n, 4n])(
   "walks over the keys see every key that stays, while leaders change and lose power; they end (seed %d)",
   (seed) => {
-    const story = new Troubled(seed);
-    const { random } = story;
+    const scenario = new Troubled(seed);
+    const { random } = scenario;
     const stays = Array.from({ length: 260 }, (_, at) => (at % 8 === 0 ? `stays${at}` : `{big}${at}`));
-    const written = stays.map((key) => story.send(story.leader(), "set", key));
-    story.waitUntil("all are there", () => written.every(({ outcome }) => outcome === "done"));
+    const written = stays.map((key) => scenario.send(scenario.leader(), "set", key));
+    scenario.waitUntil("all are there", () => written.every(({ outcome }) => outcome === "done"));
 
     let walks = 0;
     let calm = false;
@@ -127,11 +127,11 @@ test.each([1n, 2n, 3n, 4n])(
       const attempt = attempts.push(0);
       const keysMax = 1 + random.below(40);
       const request = { place: from.place, toSlot: LAST_SLOT, keysMax, pattern: undefined };
-      story.ask(KEY_PAGE, from.slot, encodeKeyPageRequest(request), (reply) => {
+      scenario.ask(KEY_PAGE, from.slot, encodeKeyPageRequest(request), (reply) => {
         // A client has one SCAN under way; one whose node lost power is sent again elsewhere.
         if (attempt !== attempts.length) return;
         if (reply.type === "error") {
-          story.world.after(50, read);
+          scenario.world.after(50, read);
           return;
         }
         const page = decodeKeyPageReply(reply);
@@ -144,7 +144,7 @@ test.each([1n, 2n, 3n, 4n])(
           seen.clear();
           if (!calm) at = { slot: 0, place: 0 };
         }
-        story.world.after(random.below(20), read);
+        scenario.world.after(random.below(20), read);
       });
     };
     read();
@@ -153,17 +153,17 @@ test.each([1n, 2n, 3n, 4n])(
     for (; rounds < 200 || walks < 2; rounds += 1) {
       expect(rounds, "rounds in which walks were to end").toBeLessThan(2_000);
       for (let left = random.below(4); left > 0; left -= 1) {
-        story.send(story.some(), random.chance(0.5) ? "set" : "del", `{big}${random.below(200)}x`);
+        scenario.send(scenario.some(), random.chance(0.5) ? "set" : "del", `{big}${random.below(200)}x`);
       }
-      story.trouble();
+      scenario.trouble();
       const before = attempts.length;
-      story.pass(random.below(60));
+      scenario.runFor(random.below(60));
       if (attempts.length === before && random.chance(0.05)) read();
     }
     calm = true;
-    story.over();
+    scenario.over();
     read();
-    story.waitUntil("the last walk has ended", () => at === undefined);
+    scenario.waitUntil("the last walk has ended", () => at === undefined);
     expect(walks).toBeGreaterThan(2);
   },
 );

@@ -115,7 +115,7 @@ function allBugs(): number {
     const found = findBug(bug, 1n, BUG_SEEDS_MAX);
     const seconds = ((performance.now() - started) / 1000).toFixed(0);
     if (found === undefined) missed += 1;
-    const by = found === undefined ? "not found |" : `${found.seed} | ${seconds} | ${found.violation?.promise}`;
+    const by = found === undefined ? "not found |" : `${found.seed} | ${seconds} | ${found.violation?.invariant}`;
     console.log(`| ${bug.what} (\`${bug.name}\`) | ${bug.profile} | ${by} |`);
   }
   return missed === 0 ? 0 : 1;

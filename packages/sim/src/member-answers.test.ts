@@ -14,7 +14,7 @@ import {
 } from "sherd/core/replication/cluster";
 import { expect, test } from "vitest";
 import type { SimHost } from "./node/index.ts";
-import { Story } from "./testing/story.ts";
+import { Scenario } from "./testing/scenario.ts";
 
 const TOKEN = { hash: "ab".repeat(32), untilMs: 1_000 };
 const CLAIM = { certified: false, tokenHash: TOKEN.hash, nowMs: 0 };
@@ -54,20 +54,20 @@ const CASES: readonly Case[] = [
   },
 ];
 
-function say(story: Story, at: SimHost, make: ChangeMembers): Reply | undefined {
+function say(scenario: Scenario, at: SimHost, make: ChangeMembers): Reply | undefined {
   let answer: Reply | undefined;
   at.process?.run(() => at.node?.changeMembers(make, (reply) => (answer = reply)));
-  story.waitUntil("the answer", () => answer !== undefined);
+  scenario.waitUntil("the answer", () => answer !== undefined);
   return answer;
 }
 
 test.each(CASES)("a node that has missed the last change still replies correctly: $what", (one) => {
-  const story = new Story(77n);
-  const leader = story.cluster.hosts.find(({ node }) => node?.replicaOf(META_GROUP)?.leads === true) as SimHost;
-  const [other] = story.others(leader) as [SimHost];
-  expect(say(story, leader, one.first)).toMatchObject({ type: "simple" });
+  const scenario = new Scenario(77n);
+  const leader = scenario.cluster.hosts.find(({ node }) => node?.replicaOf(META_GROUP)?.leads === true) as SimHost;
+  const [other] = scenario.others(leader) as [SimHost];
+  expect(say(scenario, leader, one.first)).toMatchObject({ type: "simple" });
   expect(leader.node?.map.membership).toBeDefined();
   expect(other.node?.map.membership).toBeUndefined();
-  expect(say(story, other, one.second)).toMatchObject({ type: "simple" });
+  expect(say(scenario, other, one.second)).toMatchObject({ type: "simple" });
   expect(one.isSo(leader.node?.map as ClusterMap)).toBe(true);
 });

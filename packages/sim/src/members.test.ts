@@ -11,31 +11,31 @@ import {
 } from "sherd/core/replication/cluster";
 import { expect, test } from "vitest";
 import { replaceMethods, type Sabotage, type SimHost } from "./node/index.ts";
-import { Story } from "./testing/story.ts";
+import { Scenario } from "./testing/scenario.ts";
 
 /** Of `core/replication/messages`. */
 const RAFT_MESSAGE = 1;
 const CERTIFIED = { certified: true, tokenHash: undefined, nowMs: 0 };
 
 /** The operator's word, at a node that runs. */
-function say(story: Story, at: SimHost, make: ChangeMembers): void {
+function say(scenario: Scenario, at: SimHost, make: ChangeMembers): void {
   let answer: unknown;
   at.process?.run(() => at.node?.changeMembers(make, (reply) => (answer = reply)));
-  story.waitUntil("the answer", () => answer !== undefined);
+  scenario.waitUntil("the answer", () => answer !== undefined);
   expect(answer).toMatchObject({ type: "simple" });
 }
 
-function join(story: Story, spare: SimHost, name = spare.name): void {
-  const [at] = story.cluster.hosts.filter(({ node }) => node !== undefined);
-  say(story, at as SimHost, (draft) => admitNode(draft, { ...spare.info, name }, CERTIFIED));
+function join(scenario: Scenario, spare: SimHost, name = spare.name): void {
+  const [at] = scenario.cluster.hosts.filter(({ node }) => node !== undefined);
+  say(scenario, at as SimHost, (draft) => admitNode(draft, { ...spare.info, name }, CERTIFIED));
   const map = (): ClusterMap | undefined => at?.node?.map;
-  story.waitUntil("its place in the map", () => map()?.nodes.has(spare.info.id) === true);
+  scenario.waitUntil("its place in the map", () => map()?.nodes.has(spare.info.id) === true);
   spare.plan = emptyMap((map() as ClusterMap).clusterId);
   spare.start();
 }
 
 /** Whether each host runs exactly the replicas that the map assigns to it, and all of them are voters. */
-function isWhole(hosts: readonly SimHost[], copies: number): boolean {
+function isFullyReplicated(hosts: readonly SimHost[], copies: number): boolean {
   const map = hosts[0]?.node?.map as ClusterMap;
   return placementsOf(map).every(({ group, replicas }) => {
     if (group !== META_GROUP && replicas.length !== copies) return false;
@@ -57,90 +57,97 @@ function isWhole(hosts: readonly SimHost[], copies: number): boolean {
 const namesAt = ({ node }: SimHost): string[] => [...(node?.map.nodes.values() ?? [])].map(({ name }) => name).sort();
 
 test("a node whose disk is lost is replaced by a new one under its name, with all that was acknowledged", () => {
-  const story = new Story(31n, undefined, {}, 1);
-  const [first, lost, third] = story.cluster.hosts as [SimHost, SimHost, SimHost];
-  const [spare] = story.cluster.spares as [SimHost];
-  const written = Array.from({ length: 50 }, (_, at) => story.send(first, "set", `key:${at}`));
-  story.waitUntil("answers", () => written.every(({ outcome }) => outcome === "done"));
+  const scenario = new Scenario(31n, undefined, {}, 1);
+  const [first, lost, third] = scenario.cluster.hosts as [SimHost, SimHost, SimHost];
+  const [spare] = scenario.cluster.spares as [SimHost];
+  const written = Array.from({ length: 50 }, (_, at) => scenario.send(first, "set", `key:${at}`));
+  scenario.waitUntil("answers", () => written.every(({ outcome }) => outcome === "done"));
   lost.process?.crash("power");
-  story.waitUntil("silence", () => first.node?.isUp(lost.info.id) === false);
-  say(story, first, (draft) => replaceNode(draft, lost.name, (node) => first.node?.isUp(node) === true));
-  join(story, spare, lost.name);
-  story.waitUntil("three whole replicas", () => isWhole([first, spare, third], 3));
-  story.waitUntil("the old one is forgotten", () => String(namesAt(first)) === "n1,n2,n3");
+  scenario.waitUntil("silence", () => first.node?.isUp(lost.info.id) === false);
+  say(scenario, first, (draft) => replaceNode(draft, lost.name, (node) => first.node?.isUp(node) === true));
+  join(scenario, spare, lost.name);
+  scenario.waitUntil("three whole replicas", () => isFullyReplicated([first, spare, third], 3));
+  scenario.waitUntil("the old one is forgotten", () => String(namesAt(first)) === "n1,n2,n3");
   // The new one and one of the old are a majority.
   first.process?.crash("power");
-  const reads = written.map(({ keys: [key] }) => story.send(spare, "get", key as string));
-  story.waitUntil("answers", () => reads.every(({ outcome }) => outcome === "done"));
+  const reads = written.map(({ keys: [key] }) => scenario.send(spare, "get", key as string));
+  scenario.waitUntil("answers", () => reads.every(({ outcome }) => outcome === "done"));
   expect(reads.map((read) => read.kind === "get" && read.result)).toEqual(
     written.map((write) => write.kind === "set" && write.value),
   );
 });
 
 test("three nodes grow to five and shrink to three others while the meta leader crashes repeatedly", () => {
-  const story = new Story(32n, undefined, {}, 2);
-  const [first, second, third] = story.cluster.hosts as [SimHost, SimHost, SimHost];
-  const spares = story.cluster.spares as [SimHost, SimHost];
+  const scenario = new Scenario(32n, undefined, {}, 2);
+  const [first, second, third] = scenario.cluster.hosts as [SimHost, SimHost, SimHost];
+  const spares = scenario.cluster.spares as [SimHost, SimHost];
   const all = [first, second, third, ...spares];
-  const written = Array.from({ length: 50 }, (_, at) => story.send(first, "set", `key:${at}`));
-  story.waitUntil("answers", () => written.every(({ outcome }) => outcome === "done"));
+  const written = Array.from({ length: 50 }, (_, at) => scenario.send(first, "set", `key:${at}`));
+  scenario.waitUntil("answers", () => written.every(({ outcome }) => outcome === "done"));
   const killLeaders = (whole: () => boolean): void => {
     for (let round = 0; round < 60 && !whole(); round += 1) {
       if (round % 4 === 3) {
         const leader = all.find(({ node }) => node?.replicaOf(META_GROUP)?.leads === true);
         leader?.process?.crash("process");
-        story.pass(300);
+        scenario.runFor(300);
         leader?.start();
       }
-      story.pass(1_000);
+      scenario.runFor(1_000);
     }
     for (const host of all) if (!host.alive && host.refusal === undefined) host.start();
-    story.waitUntil("whole", whole);
+    scenario.waitUntil("whole", whole);
   };
-  for (const spare of spares) join(story, spare);
-  killLeaders(() => isWhole(all, 3));
+  for (const spare of spares) join(scenario, spare);
+  killLeaders(() => isFullyReplicated(all, 3));
   for (const host of [first, second]) {
-    story.waitUntil("a leader of the map", () => all.some(({ node }) => node?.replicaOf(META_GROUP)?.leads === true));
-    say(story, third, (draft) => drainNode(draft, host.name, "removed"));
+    scenario.waitUntil("a leader of the map", () =>
+      all.some(({ node }) => node?.replicaOf(META_GROUP)?.leads === true),
+    );
+    say(scenario, third, (draft) => drainNode(draft, host.name, "removed"));
   }
   const left = [third, ...spares];
-  killLeaders(() => isWhole(left, 3) && namesAt(third).length === 3);
+  killLeaders(() => isFullyReplicated(left, 3) && namesAt(third).length === 3);
   for (const host of [first, second]) host.process?.crash("process");
-  const reads = written.map(({ keys: [key] }) => story.send(spares[0], "get", key as string));
-  story.waitUntil("answers", () => reads.every(({ outcome }) => outcome === "done"));
+  const reads = written.map(({ keys: [key] }) => scenario.send(spares[0], "get", key as string));
+  scenario.waitUntil("answers", () => reads.every(({ outcome }) => outcome === "done"));
   expect(reads.map((read) => read.kind === "get" && read.result)).toEqual(
     written.map((write) => write.kind === "set" && write.value),
   );
 });
 
 test("the cluster id changes with the membership, and a node that was down meanwhile still rejoins", () => {
-  const story = new Story(34n, undefined, {}, 1);
-  const [first, second, away] = story.cluster.hosts as [SimHost, SimHost, SimHost];
-  const [spare] = story.cluster.spares as [SimHost];
+  const scenario = new Scenario(34n, undefined, {}, 1);
+  const [first, second, away] = scenario.cluster.hosts as [SimHost, SimHost, SimHost];
+  const [spare] = scenario.cluster.spares as [SimHost];
   const idAt = ({ node }: SimHost): unknown => node?.map.clusterId;
   const before = idAt(first);
   away.process?.crash("power");
-  story.waitUntil("silence", () => first.node?.isUp(away.info.id) === false);
-  join(story, spare);
+  scenario.waitUntil("silence", () => first.node?.isUp(away.info.id) === false);
+  join(scenario, spare);
   expect(idAt(first)).not.toBe(before);
   const versionAt = ({ node }: SimHost): number | undefined => node?.map.version;
-  story.waitUntil("all know it", () => [second, spare].every((host) => versionAt(host) === versionAt(first)));
+  scenario.waitUntil("all know it", () => [second, spare].every((host) => versionAt(host) === versionAt(first)));
   // Of those that it knows nobody is there; the one that is there is known by no plan.
   first.process?.crash("power");
   second.process?.crash("power");
   away.start();
-  story.waitUntil("the newcomer finds it", () => idAt(away) === idAt(spare) && away.node?.isUp(spare.info.id) === true);
+  scenario.waitUntil(
+    "the newcomer finds it",
+    () => idAt(away) === idAt(spare) && away.node?.isUp(spare.info.id) === true,
+  );
   first.start();
   second.start();
-  story.waitUntil("all are there", () => [first, second, spare].every(({ info }) => away.node?.isUp(info.id) === true));
-  const write = story.send(away, "set", "k");
-  story.waitUntil("the answer", () => write.outcome === "done");
+  scenario.waitUntil("all are there", () =>
+    [first, second, spare].every(({ info }) => away.node?.isUp(info.id) === true),
+  );
+  const write = scenario.send(away, "set", "k");
+  scenario.waitUntil("the answer", () => write.outcome === "done");
 });
 
 test("a leader that gets the same membership change twice through delayed messages applies it once", () => {
-  const story = new Story(33n);
-  const leader = story.leader();
-  const replica = leader.node?.replicaOf(story.group);
+  const scenario = new Scenario(33n);
+  const leader = scenario.leader();
+  const replica = leader.node?.replicaOf(scenario.group);
   const voters = (): readonly number[] => replica?.stateMachine.applied.confState.voters ?? [];
   const other = voters().find((voter) => voter !== replica?.id) as ReplicaId;
   const change = encodeConfChange([{ kind: "remove", replica: other }]);
@@ -148,10 +155,10 @@ test("a leader that gets the same membership change twice through delayed messag
     replica?.reconfigure(change);
     replica?.reconfigure(change);
   });
-  story.waitUntil("the change", () => voters().length === 2);
+  scenario.waitUntil("the change", () => voters().length === 2);
   expect([voters().includes(other), replica?.configurations]).toEqual([false, 1]);
-  const write = story.send(leader, "set", "k");
-  story.waitUntil("the answer", () => write.outcome === "done");
+  const write = scenario.send(leader, "set", "k");
+  scenario.waitUntil("the answer", () => write.outcome === "done");
 });
 
 test("a node without replicas keeps no idle group awake while it is away", () => {
@@ -165,24 +172,27 @@ test("a node without replicas keeps no idle group awake while it is away", () =>
         },
       }),
   };
-  const story = new Story(35n, counted, {}, 1);
-  const [first, second, drained] = story.cluster.hosts as [SimHost, SimHost, SimHost];
-  const [spare] = story.cluster.spares as [SimHost];
-  join(story, spare);
+  const scenario = new Scenario(35n, counted, {}, 1);
+  const [first, second, drained] = scenario.cluster.hosts as [SimHost, SimHost, SimHost];
+  const [spare] = scenario.cluster.spares as [SimHost];
+  join(scenario, spare);
   const all = [first, second, drained, spare];
-  story.waitUntil("whole", () => isWhole(all, 3));
-  say(story, first, (draft) => drainNode(draft, drained.name, "drained"));
-  story.waitUntil("it has nothing", () => isWhole(all, 3) && [...(drained.node?.replicas() ?? [])].length === 0);
+  scenario.waitUntil("whole", () => isFullyReplicated(all, 3));
+  say(scenario, first, (draft) => drainNode(draft, drained.name, "drained"));
+  scenario.waitUntil(
+    "it has nothing",
+    () => isFullyReplicated(all, 3) && [...(drained.node?.replicas() ?? [])].length === 0,
+  );
   drained.process?.crash("power");
-  story.pass(15_000);
+  scenario.runFor(15_000);
   sent = 0;
-  story.pass(20_000);
+  scenario.runFor(20_000);
   expect(sent).toBe(0);
 });
 
 test("all initial hosts are replaced, and do not bootstrap a second cluster when wiped and isolated", () => {
-  const story = new Story(37n, undefined, {}, 3);
-  const { hosts: first, spares: later, network } = story.cluster;
+  const scenario = new Scenario(37n, undefined, {}, 3);
+  const { hosts: first, spares: later, network } = scenario.cluster;
   const addresses = first.map(({ info: { addresses } }) => `${addresses.host}:${addresses.peerPort}`);
   const beside = first.map(() => ({ changed: false }));
   // One of them dies before anything changes, and hears of nothing.
@@ -195,12 +205,12 @@ test("all initial hosts are replaced, and do not bootstrap a second cluster when
     host.process?.crash("process");
     if (host !== dead) host.start();
   }
-  story.waitUntil("a leader", () => story.leaders().length === 1);
-  for (const spare of later) join(story, spare);
+  scenario.waitUntil("a leader", () => scenario.leaders().length === 1);
+  for (const spare of later) join(scenario, spare);
   const [at] = later as [SimHost];
-  story.waitUntil("new nodes", () => later.every(({ node }) => node !== undefined));
-  for (const host of first) say(story, at, (draft) => drainNode(draft, host.name, "removed"));
-  story.waitUntil("the new ones alone", () => isWhole(later, 3) && namesAt(at).length === 3);
+  scenario.waitUntil("new nodes", () => later.every(({ node }) => node !== undefined));
+  for (const host of first) say(scenario, at, (draft) => drainNode(draft, host.name, "removed"));
+  scenario.waitUntil("the new ones alone", () => isFullyReplicated(later, 3) && namesAt(at).length === 3);
   expect(beside.map(({ changed }) => changed)).toEqual([true, true, false]);
 
   for (const host of first) {
@@ -216,7 +226,7 @@ test("all initial hosts are replaced, and do not bootstrap a second cluster when
       host.emptyDisk();
       host.start();
     }
-    story.pass(30_000);
+    scenario.runFor(30_000);
   };
   beginAnew();
   for (const { disk } of first) expect(disk.paths()).not.toContain("bootstrapped");

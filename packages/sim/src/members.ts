@@ -69,7 +69,7 @@ export class Members {
     if (this.#heals)
       this.#operator.say(
         "heal",
-        (draft) => this.#promise(draft),
+        (draft) => this.#enableReplacement(draft),
         () => {},
       );
     this.#next();
@@ -117,7 +117,7 @@ export class Members {
     this.#replace(host, spare);
   }
 
-  #promise(draft: MembershipDraft): undefined {
+  #enableReplacement(draft: MembershipDraft): undefined {
     if (draft.membership.replaceAfterMs === undefined) draft.set({ replaceAfterMs: REPLACE_AFTER_MS });
   }
 

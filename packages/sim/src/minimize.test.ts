@@ -20,14 +20,14 @@ test("a failing run is reduced to the necessary faults, and the printed command 
   timeout: 120_000,
 }, () => {
   const failed = runSeed(optionsOf(job));
-  expect(failed.violation?.promise).toBe("durable WAL writes survive a restart");
+  expect(failed.violation?.invariant).toBe("durable WAL writes survive a restart");
   const said: string[] = [];
   const least = minimize(job, failed, (line) => said.push(line));
   // Without any fault nothing ends, so nothing can be found missing; one end is enough.
   expect(least.job.onlyFaults).toHaveLength(1);
   const again = runSeed(optionsOf(least.job));
   expect(again.hash).toBe(least.result.hash);
-  expect(again.violation?.promise).toBe(failed.violation?.promise);
+  expect(again.violation?.invariant).toBe(failed.violation?.invariant);
   expect(said.at(-1)).toContain(
     `--seed 1 --steps 600 --nodes 3 --shards 2 --profile crashes --bug log-tail-lost --faults ${least.job.onlyFaults?.join()}`,
   );

@@ -23,7 +23,7 @@ export function minimize(job: Job, failed: RunResult, log: (line: string) => voi
       const candidate = { ...job, onlyFaults: kept.toSpliced(from, size) };
       const result = runSeed(optionsOf(candidate));
       runs += 1;
-      if (result.violation?.promise !== failed.violation?.promise) continue;
+      if (result.violation?.invariant !== failed.violation?.invariant) continue;
       tried = { job: candidate, result };
       // Drop the faults that came after the end of the run or had no target. They affected only the trace.
       smaller = { job: { ...candidate, onlyFaults: result.faults.map(({ ordinal }) => ordinal) }, result };
@@ -39,7 +39,7 @@ export function minimize(job: Job, failed: RunResult, log: (line: string) => voi
     }
   }
   const again = runSeed(optionsOf(best.job));
-  const same = again.violation?.promise === failed.violation?.promise;
+  const same = again.violation?.invariant === failed.violation?.invariant;
   const least = same ? { job: best.job, result: again } : tried;
   log(`Smallest: ${commandOf(least.job)}`);
   return least;

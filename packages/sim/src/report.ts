@@ -12,7 +12,7 @@ const TIMELINE_MAX = 160;
 /** Describes a violation: the invariant, the preceding faults and events, and the command that reproduces it. */
 export function failureReport(result: RunResult, command: string): string {
   const { seed, violation, lastEvents, history, faults } = result;
-  const lines = [`Seed ${seed} violates an invariant: ${violation?.promise}`, violation?.detail ?? ""];
+  const lines = [`Seed ${seed} violates an invariant: ${violation?.invariant}`, violation?.detail ?? ""];
   if (violation?.cause instanceof Error) lines.push(violation.cause.stack ?? "");
   lines.push("", `The last faults (${faults.length} in total):`);
   for (const { ordinal, atMs, kind, parameters } of faults.slice(-FAULTS_SHOWN)) {

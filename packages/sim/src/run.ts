@@ -48,7 +48,7 @@ export interface RunOptions {
   /** A key of `PROFILES`. Defaults to "default". */
   readonly profile?: string | undefined;
   /** The names of the commands that the fuzzing clients send. Drawn from the seed by default. */
-  readonly words?: readonly string[] | undefined;
+  readonly commandNames?: readonly string[] | undefined;
   /** If set, only the faults with these ordinals are injected. */
   readonly onlyFaults?: ReadonlySet<number> | undefined;
   readonly print?: (line: string) => void;
@@ -147,14 +147,14 @@ class Run {
       : undefined;
     this.#clients = makeClients(this.#world, this.#hosts, this.#recorder, {
       ...this.#profile,
-      words: options.words,
+      commandNames: options.commandNames,
     });
     this.#modelled = new ModelledClients(this.#world, {
       hosts: this.#hosts,
       recorder: this.#recorder,
       shardOf: (at) => shardOf(this.#plan, at),
       isLimited: this.#profile.sizes.command !== undefined,
-      words: options.words,
+      commandNames: options.commandNames,
       others: this.#clients,
     });
     this.#faults = new Faults({
@@ -170,7 +170,7 @@ class Run {
   }
 
   /** The members whose disks are intact. The other nodes need not be available, but must not serve wrong data. */
-  get #sound(): readonly SimHost[] {
+  get #intactHosts(): readonly SimHost[] {
     return (this.#members?.present ?? this.#hosts).filter(({ unsound }) => !unsound);
   }
 
@@ -220,7 +220,7 @@ class Run {
     this.#awaitNewestLevel();
     this.#awaitRebuilt();
     this.#readEverything();
-    this.#modelled.finish(this.#sound);
+    this.#modelled.finish(this.#intactHosts);
     this.#awaitEqualReplicas();
     this.#checkReplicas();
     this.#surveyEverything();
@@ -242,14 +242,14 @@ class Run {
     const sinceMs = this.#world.nowMs;
     this.#world.run(sinceMs + MEMBERS_MS, () => members.settled);
     if (members.settled) return;
-    const promise = "replicas converge to the planned placement";
-    throw new Violation(promise, `not within ${MEMBERS_MS} ms. ${members.situation} ${this.#situation()}`);
+    const invariant = "replicas converge to the planned placement";
+    throw new Violation(invariant, `not within ${MEMBERS_MS} ms. ${members.situation} ${this.#situation()}`);
   }
 
   /** Waits until every shard accepts a write through every healthy node. */
   #awaitService(): void {
     const since = this.#world.nowMs;
-    for (const host of this.#sound) {
+    for (const host of this.#intactHosts) {
       for (const { group } of this.#plan.shards) {
         const key = this.#probeKey(group);
         this.#until("the cluster recovers after the faults", since, `a write of shard ${group} at ${host.name}`, () =>
@@ -270,10 +270,12 @@ class Run {
     const dead = this.#hosts.filter(({ unsound }) => unsound);
     const operator = this.#upgrade ?? new RollingUpgrade(this.#world, this.#hosts, false);
     this.#until("the newest format level becomes active everywhere", this.#world.nowMs, "finishing the upgrade", () => {
-      const levels = this.#sound.flatMap(({ node }) => node?.status().groups.map(({ level }) => level) ?? [LEVEL_1]);
+      const levels = this.#intactHosts.flatMap(
+        ({ node }) => node?.status().groups.map(({ level }) => level) ?? [LEVEL_1],
+      );
       if (levels.every((level) => level === LEVEL_NEWEST)) return true;
       const away = dead.filter(({ node }) => node === undefined);
-      for (const host of this.#sound) if (operator.ask(host, away)) break;
+      for (const host of this.#intactHosts) if (operator.ask(host, away)) break;
       return false;
     });
   }
@@ -286,10 +288,10 @@ class Run {
     this.#world.coverage.count("corrupt replicas rebuilt");
     this.#world.run(this.#world.nowMs + MEMBERS_MS, isSound);
     if (isSound()) return;
-    const map = this.#sound[0]?.node?.map;
+    const map = this.#intactHosts[0]?.node?.map;
     const members = JSON.stringify([map?.membership, map?.metaReplicas, map?.shards]);
-    const promise = "corrupt replicas are rebuilt";
-    throw new Violation(promise, `not within ${MEMBERS_MS} ms. ${members} ${this.#situation()}`);
+    const invariant = "corrupt replicas are rebuilt";
+    throw new Violation(invariant, `not within ${MEMBERS_MS} ms. ${members} ${this.#situation()}`);
   }
 
   #probeKey(group: GroupId): string {
@@ -303,7 +305,7 @@ class Run {
   #readEverything(): void {
     const since = this.#world.nowMs;
     this.#recorder.keys.forEach((key, at) => {
-      const host = this.#sound[at % this.#sound.length] as SimHost;
+      const host = this.#intactHosts[at % this.#intactHosts.length] as SimHost;
       this.#until("the cluster recovers after the faults", since, `a read of ${key} at ${host.name}`, () =>
         this.#askAll(host, key),
       );
@@ -313,7 +315,7 @@ class Run {
   /** Runs SCAN and DBSIZE through every healthy node. */
   #surveyEverything(): void {
     const { surveys } = this.#recorder;
-    for (const host of this.#sound) {
+    for (const host of this.#intactHosts) {
       const first = surveys.length;
       const scanner = new KeyspaceScanner(`${FINAL} ${host.name}`, this.#world, [host], this.#recorder, false);
       scanner.start();
@@ -334,7 +336,7 @@ class Run {
   #readStream(): void {
     const { additions, reads } = this.#recorder.stream;
     if (additions.length === 0) return;
-    const reader = new StreamClient(FINAL, "reads", this.#world, this.#sound, this.#recorder);
+    const reader = new StreamClient(FINAL, "reads", this.#world, this.#intactHosts, this.#recorder);
     reader.start();
     this.#until("the cluster recovers after the faults", this.#world.nowMs, "the end of a stream", () => {
       const last = reads.at(-1);
@@ -362,11 +364,11 @@ class Run {
     return operation.outcome === "done";
   }
 
-  #until(promise: string, since: number | (() => number), what: string, reached: () => boolean): void {
+  #until(invariant: string, since: number | (() => number), what: string, reached: () => boolean): void {
     while (!reached()) {
       this.#world.run(this.#world.nowMs + POLL_MS);
       if (this.#world.nowMs - (typeof since === "number" ? since : since()) > LIVENESS_MS) {
-        throw new Violation(promise, `${what}: not within ${LIVENESS_MS} ms. ${this.#situation()}`);
+        throw new Violation(invariant, `${what}: not within ${LIVENESS_MS} ms. ${this.#situation()}`);
       }
     }
   }
@@ -387,7 +389,7 @@ class Run {
   #awaitEqualReplicas(): void {
     this.#until("replicas catch up", this.#world.nowMs, "equal applied indexes", () => {
       const applied = new Map<GroupId, number>();
-      return this.#sound.every(({ node }) =>
+      return this.#intactHosts.every(({ node }) =>
         (node?.status().groups ?? []).every((group) => {
           const other = applied.get(group.group) ?? group.applied;
           applied.set(group.group, other);
@@ -399,7 +401,7 @@ class Run {
 
   #checkReplicas(): void {
     const states: ReplicaState[] = [];
-    for (const host of this.#sound) {
+    for (const host of this.#intactHosts) {
       for (const keyspace of host.store?.keyspaces ?? []) {
         // Time passes while a replica is read, so the next replica may have been removed meanwhile.
         if (host.store?.keyspaces.includes(keyspace) === true) states.push(this.#stateOf(host, keyspace));
@@ -461,8 +463,8 @@ class Run {
       this.#history = this.#around(key, verdict.stuck);
       const stuck = verdict.stuck.map(describe).join("\n");
       const last = verdict.explained.slice(-3).map(describe).join("\n");
-      const promise = verdict.stuck.some(isFinal) ? "acknowledged writes survive" : "linearizability";
-      throw new Violation(promise, `key ${key}: no valid order continues with any of\n${stuck}\nafter\n${last}`);
+      const invariant = verdict.stuck.some(isFinal) ? "acknowledged writes survive" : "linearizability";
+      throw new Violation(invariant, `key ${key}: no valid order continues with any of\n${stuck}\nafter\n${last}`);
     }
   }
 }

@@ -106,9 +106,9 @@ test.each(BREAKS)(
       breaks(cluster, leaderOf(), behind);
       world.run(world.nowMs + 30_000, () => world.coverage.of("log: a snapshot goes on") === times);
     }
-    const isWhole = (): boolean => new Set(applied()).size === 1 && applied()[0] !== undefined;
-    world.run(world.nowMs + 60_000, isWhole);
-    expect([isWhole(), world.coverage.of("log: sending a snapshot")]).toEqual([true, 1]);
+    const hasCaughtUp = (): boolean => new Set(applied()).size === 1 && applied()[0] !== undefined;
+    world.run(world.nowMs + 60_000, hasCaughtUp);
+    expect([hasCaughtUp(), world.coverage.of("log: sending a snapshot")]).toEqual([true, 1]);
     expect(world.coverage.of("log: a snapshot goes on")).toBe(3);
     expect(world.coverage.of("log: snapshot installed")).toBe(1);
   },

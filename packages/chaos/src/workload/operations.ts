@@ -1,4 +1,4 @@
-import type { Wanted } from "@sherd/sim/checkers";
+import type { PlannedOperation } from "@sherd/sim/checkers";
 import type { Random } from "@sherd/sim/world";
 import type { LiveKey } from "./key-pool.ts";
 
@@ -8,9 +8,9 @@ const VALUE_BYTES = 200;
 /** The suffixes of the keys that share a hash tag and are used together. */
 const KEY_SUFFIXES = ["a", "b", "c"] as const;
 
-export function chooseOperation(random: Random, { kind, name }: LiveKey): Wanted {
+export function chooseOperation(random: Random, { kind, name }: LiveKey): PlannedOperation {
   const at = random.fraction();
-  const one = (operation: Wanted["kind"], valueBytes = 0): Wanted => {
+  const one = (operation: PlannedOperation["kind"], valueBytes = 0): PlannedOperation => {
     return { kind: operation, keys: [name], valueBytes };
   };
   switch (kind) {
@@ -27,10 +27,14 @@ export function chooseOperation(random: Random, { kind, name }: LiveKey): Wanted
 }
 
 /** Chooses an operation on several keys of one slot. Multi-key operations must be atomic. */
-function chooseInSlot(random: Random, at: number, tag: string): Wanted {
+function chooseInSlot(random: Random, at: number, tag: string): PlannedOperation {
   const all = KEY_SUFFIXES.map((suffix) => tag + suffix);
   const one = [random.pick(all)];
-  const on = (kind: Wanted["kind"], keys: readonly string[]): Wanted => ({ kind, keys, valueBytes: 0 });
+  const on = (kind: PlannedOperation["kind"], keys: readonly string[]): PlannedOperation => ({
+    kind,
+    keys,
+    valueBytes: 0,
+  });
   if (at < 0.2) return on("get", one);
   if (at < 0.4) return on("mget", all);
   if (at < 0.5) return on("exists", all);

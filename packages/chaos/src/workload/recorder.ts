@@ -1,4 +1,4 @@
-import { Histories, type Operation, type Outcome, type Wanted } from "@sherd/sim/checkers";
+import { Histories, type Operation, type Outcome, type PlannedOperation } from "@sherd/sim/checkers";
 
 /** Records the operations of all clients, as one history per key. */
 export class Recorder {
@@ -48,8 +48,8 @@ export class Recorder {
   }
 
   /** Call before the command is sent. `history` is the key, or the hash tag of keys that are used together. */
-  begin(client: string, history: string, wanted: Wanted, behind?: readonly Operation[]): Operation {
-    return this.#histories.begin(client, history, wanted, behind);
+  begin(client: string, history: string, planned: PlannedOperation, behind?: readonly Operation[]): Operation {
+    return this.#histories.begin(client, history, planned, behind);
   }
 
   /** Call after the reply has arrived. */

@@ -92,7 +92,7 @@ test("a single stale read is detected and marked in its history", async () => {
   const { broken } = await runAndCheck((honest) => staleOnce(honest, () => (lies += 1)));
   expect(lies).toBe(1);
   expect(broken).toHaveLength(1);
-  expect(broken[0]?.violation).toMatchObject({ promise: "every key is linearizable" });
+  expect(broken[0]?.violation).toMatchObject({ invariant: "every key is linearizable" });
   expect(broken[0]?.lines[broken[0].at]).toMatch(/^! /);
 });
 

@@ -13,7 +13,7 @@ export interface Bug {
   /** Defaults to the in-memory engine. */
   readonly engine?: EngineKind;
   /** The commands that the fuzzing clients send in this bug's runs. Defaults to `USUAL`. */
-  readonly words?: readonly string[];
+  readonly commandNames?: readonly string[];
   /** The first seed that found the bug when the bug was written. */
   readonly foundBySeed: bigint;
 }

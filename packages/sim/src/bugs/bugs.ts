@@ -2,6 +2,7 @@ import type { EngineKind } from "../engine/index.ts";
 import { readQueuedTwice, slicedReadNotRestarted } from "./admission-bugs.ts";
 import { entryPositionLost, rejectedOnCacheMiss, versionOfEntry } from "./applying-bugs.ts";
 import type { Bug } from "./bug.ts";
+import { USUAL } from "./command-names.ts";
 import { allDatabasesFlushed, slotOfFirstKey, swapsForgotten } from "./database-bugs.ts";
 import { expiryByLocalClock, getexByLocalClock } from "./expiry-bugs.ts";
 import { expiryIndexLost, scanSkips, ttlCountStale } from "./keyspace-bugs.ts";
@@ -62,7 +63,6 @@ import {
   watchIgnored,
 } from "./transaction-bugs.ts";
 import { valueBugs } from "./values.ts";
-import { USUAL } from "./words.ts";
 
 /** All deliberate bugs. The simulator must detect each of them. */
 export const bugs: readonly Bug[] = [
@@ -190,7 +190,7 @@ export const bugs: readonly Bug[] = [
     what: "a time-sliced read transaction does not restart when a key that it has read changes",
     make: () => slicedReadNotRestarted,
     profile: "tight",
-    words: ["get", "mset"],
+    commandNames: ["get", "mset"],
     foundBySeed: 1n,
   },
   {
@@ -369,7 +369,7 @@ export const bugs: readonly Bug[] = [
     what: "some processes reset a transaction's used-up limits between its time slices",
     make: () => transactionLimitsReset,
     profile: "tight",
-    words: ["mset", "bitop", "del"],
+    commandNames: ["mset", "bitop", "del"],
     foundBySeed: 3n,
   },
   {
@@ -493,4 +493,4 @@ export const bugByName = (name: string): Bug | undefined => bugs.find((bug) => b
 
 export const engineOf = ({ engine }: Bug): EngineKind => engine ?? "memory";
 
-export const wordsOf = ({ words }: Bug): readonly string[] => words ?? USUAL;
+export const commandNamesOf = ({ commandNames }: Bug): readonly string[] => commandNames ?? USUAL;

@@ -1,6 +1,6 @@
 import { type RunOptions, type RunResult, runSeed } from "../run.ts";
 import type { Bug } from "./bug.ts";
-import { engineOf, wordsOf } from "./bugs.ts";
+import { commandNamesOf, engineOf } from "./bugs.ts";
 
 /** The size of the runs that search for bugs. Larger runs would find most bugs with the first seed. */
 const RUN = { steps: 1_000, nodes: 3, shards: 2 } as const;
@@ -10,7 +10,7 @@ const optionsOf = (bug: Bug, seed: bigint): RunOptions => ({
   seed,
   profile: bug.profile,
   engine: engineOf(bug),
-  words: wordsOf(bug),
+  commandNames: commandNamesOf(bug),
 });
 
 /** Returns the first failing run among `seedsMax` seeds starting at `from`, or undefined if all of them pass. */

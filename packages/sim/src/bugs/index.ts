@@ -6,5 +6,5 @@
  * - Each bug represents a class of bugs that Raft-based stores have had.
  */
 export type { Bug } from "./bug.ts";
-export { bugByName, bugs, engineOf, wordsOf } from "./bugs.ts";
+export { bugByName, bugs, commandNamesOf, engineOf } from "./bugs.ts";
 export { findBug } from "./find.ts";

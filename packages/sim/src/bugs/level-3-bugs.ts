@@ -28,7 +28,7 @@ export const level3Bugs: readonly Bug[] = [
         }),
     }),
     profile: "calm",
-    words: ["set", "sherd.once"],
+    commandNames: ["set", "sherd.once"],
     foundBySeed: 1n,
   },
   {
@@ -36,7 +36,7 @@ export const level3Bugs: readonly Bug[] = [
     what: "WATCH does not notice SWAPDB if the key has the same version in both databases",
     make: () => inTransactions({ lastSwapOf: () => 0 }, ["watch", "exec"]),
     profile: "calm",
-    words: ["set", "watch"],
+    commandNames: ["set", "watch"],
     foundBySeed: 1n,
   },
   {
@@ -44,7 +44,7 @@ export const level3Bugs: readonly Bug[] = [
     what: "WATCH does not notice that a field of a hash expires",
     make: () => inTransactions({ level: LEVEL_2 }, ["watch"]),
     profile: "calm",
-    words: ["set", "watch"],
+    commandNames: ["set", "watch"],
     foundBySeed: 1n,
   },
 ];

@@ -74,7 +74,7 @@ export const modelBugs: readonly Bug[] = [
     what: "LTRIM keeps one element too many in a list that has pages",
     make: () => trimKeepsOneMore,
     profile: "crashes",
-    words: COLLECTIONS,
+    commandNames: COLLECTIONS,
     foundBySeed: 3n,
   },
   {
@@ -82,7 +82,7 @@ export const modelBugs: readonly Bug[] = [
     what: "a script that fails midway loses what it has written",
     make: () => failedScriptUndone,
     profile: "crashes",
-    words: COLLECTIONS,
+    commandNames: COLLECTIONS,
     foundBySeed: 3n,
   },
   {
@@ -90,7 +90,7 @@ export const modelBugs: readonly Bug[] = [
     what: "some blocking pops remove an element but return none",
     make: () => poppedElementLost,
     profile: "crashes",
-    words: QUEUES,
+    commandNames: QUEUES,
     foundBySeed: 3n,
   },
   {
@@ -98,7 +98,7 @@ export const modelBugs: readonly Bug[] = [
     what: "a blocked client moves to the end of the queue when its node renews the wait with the leader",
     make: () => waitedTimeForgotten,
     profile: "calm",
-    words: QUEUES,
+    commandNames: QUEUES,
     foundBySeed: 3n,
   },
   {
@@ -106,7 +106,7 @@ export const modelBugs: readonly Bug[] = [
     what: "a node does not renew the wait of a client that is still blocked",
     make: () => waitNotRenewed,
     profile: "calm",
-    words: QUEUES,
+    commandNames: QUEUES,
     foundBySeed: 3n,
   },
 ];

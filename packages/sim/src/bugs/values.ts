@@ -1,4 +1,5 @@
 import type { Bug } from "./bug.ts";
+import { FIELD_EXPIRY, HASHES, LISTS, SETS, SORTED_SETS, STREAMS } from "./command-names.ts";
 import { fieldExpiryIndexLost } from "./keyspace-bugs.ts";
 import { changedInFlush, versionKept } from "./store-bugs.ts";
 import {
@@ -13,7 +14,6 @@ import {
   unlinkedPagesKept,
   valueIdsPerProcess,
 } from "./value-bugs.ts";
-import { FIELD_EXPIRY, HASHES, LISTS, SETS, SORTED_SETS, STREAMS } from "./words.ts";
 
 /** Bugs in collections. */
 export const valueBugs: readonly Bug[] = [
@@ -22,7 +22,7 @@ export const valueBugs: readonly Bug[] = [
     what: "the copy of a collection gets the id of another value, so that the two may share pages",
     make: () => copyReusesId,
     profile: "crashes",
-    words: LISTS,
+    commandNames: LISTS,
     foundBySeed: 1n,
   },
   {
@@ -30,7 +30,7 @@ export const valueBugs: readonly Bug[] = [
     what: "no replica frees the pages that are unlinked from a list",
     make: () => pagesLeaked,
     profile: "crashes",
-    words: LISTS,
+    commandNames: LISTS,
     foundBySeed: 2n,
   },
   {
@@ -38,7 +38,7 @@ export const valueBugs: readonly Bug[] = [
     what: "each process hashes the fields of a hash with its own seed",
     make: () => hashSeedPerProcess,
     profile: "calm",
-    words: HASHES,
+    commandNames: HASHES,
     foundBySeed: 1n,
   },
   {
@@ -46,7 +46,7 @@ export const valueBugs: readonly Bug[] = [
     what: "hash fields expire by the local clock of the replica's host",
     make: () => fieldsByLocalClock,
     profile: "clocks",
-    words: FIELD_EXPIRY,
+    commandNames: FIELD_EXPIRY,
     foundBySeed: 3n,
   },
   {
@@ -54,7 +54,7 @@ export const valueBugs: readonly Bug[] = [
     what: "hash fields with a TTL are missing from the expiry index",
     make: () => fieldExpiryIndexLost,
     profile: "calm",
-    words: FIELD_EXPIRY,
+    commandNames: FIELD_EXPIRY,
     foundBySeed: 1n,
   },
   {
@@ -62,7 +62,7 @@ export const valueBugs: readonly Bug[] = [
     what: "a page of a collection is modified in place while a flush is writing it",
     make: () => changedInFlush,
     profile: "tight",
-    words: HASHES,
+    commandNames: HASHES,
     foundBySeed: 11n,
   },
   {
@@ -70,7 +70,7 @@ export const valueBugs: readonly Bug[] = [
     what: "an in-place change of a collection keeps the key's version",
     make: () => versionKept,
     profile: "crashes",
-    words: HASHES,
+    commandNames: HASHES,
     foundBySeed: 2n,
   },
   {
@@ -78,7 +78,7 @@ export const valueBugs: readonly Bug[] = [
     what: "some hosts do not write a page of a set",
     make: () => pageForgotten,
     profile: "calm",
-    words: SETS,
+    commandNames: SETS,
     foundBySeed: 1n,
   },
   {
@@ -86,7 +86,7 @@ export const valueBugs: readonly Bug[] = [
     what: "some hosts do not free the pages that are unlinked from a list",
     make: () => unlinkedPagesKept,
     profile: "calm",
-    words: LISTS,
+    commandNames: LISTS,
     foundBySeed: 1n,
   },
   {
@@ -94,7 +94,7 @@ export const valueBugs: readonly Bug[] = [
     what: "sorted sets get their value ids from the process that applies the entry",
     make: () => valueIdsPerProcess,
     profile: "calm",
-    words: SORTED_SETS,
+    commandNames: SORTED_SETS,
     foundBySeed: 1n,
   },
   {
@@ -102,7 +102,7 @@ export const valueBugs: readonly Bug[] = [
     what: "some stream entries get their ids from the local clock of the replica's host",
     make: () => entriesByLocalClock,
     profile: "calm",
-    words: STREAMS,
+    commandNames: STREAMS,
     foundBySeed: 3n,
   },
   {
@@ -110,7 +110,7 @@ export const valueBugs: readonly Bug[] = [
     what: "some hosts append an entry to a stream without updating its last id",
     make: () => lastIdForgotten,
     profile: "calm",
-    words: STREAMS,
+    commandNames: STREAMS,
     foundBySeed: 1n,
   },
   {
@@ -118,7 +118,7 @@ export const valueBugs: readonly Bug[] = [
     what: "all replicas fail to record some deliveries to a consumer group",
     make: () => deliveryForgotten,
     profile: "calm",
-    words: STREAMS,
+    commandNames: STREAMS,
     foundBySeed: 3n,
   },
 ];

@@ -56,10 +56,7 @@ export class Agreement {
     this.sessions = new SessionTable(limits.sessions, limits.clientSessions);
   }
 
-  /**
-   * Returns the watcher for one node. While `unsound` returns true, the node's disk may have lost durable data, and its
-   * durability is not checked.
-   */
+  /** Returns the watcher for one node. While `unsound` returns true, the node's durability is not checked. */
   watch(name: string, unsound: () => boolean = () => false): NodeWatcher {
     return new Watcher(name, unsound, this.#world, this, this.#shardOf);
   }
@@ -87,11 +84,11 @@ export class Agreement {
     this.#agree(this.#effects, "replicas apply entries identically", where, { by, what });
   }
 
-  #agree(reports: Map<string, NodeReport>, promise: string, place: string, now: NodeReport): void {
+  #agree(reports: Map<string, NodeReport>, invariant: string, place: string, now: NodeReport): void {
     const before = reports.get(place);
     if (before === undefined) reports.set(place, now);
     else if (before.what !== now.what) {
-      throw new Violation(promise, `${place}: ${before.by} had ${before.what}; ${now.by} has ${now.what}`);
+      throw new Violation(invariant, `${place}: ${before.by} had ${before.what}; ${now.by} has ${now.what}`);
     }
   }
 }

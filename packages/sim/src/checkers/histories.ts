@@ -1,14 +1,14 @@
 import type { Base, Command, ExecOperation, Operation, Outcome, Watched } from "./history.ts";
 
 /** A planned operation. Its values are derived from the operation's id, so no value is ever written twice. */
-export interface Wanted extends WantedCommand {
+export interface PlannedOperation extends PlannedCommand {
   /** The commands of a transaction. */
-  readonly commands?: readonly (WantedCommand & { readonly kind: Command["kind"] })[] | undefined;
+  readonly commands?: readonly (PlannedCommand & { readonly kind: Command["kind"] })[] | undefined;
   readonly watched?: readonly Watched[] | undefined;
   readonly kind: Operation["kind"];
 }
 
-interface WantedCommand {
+interface PlannedCommand {
   readonly kind: Operation["kind"];
   /** All keys are in one slot. */
   readonly keys: readonly string[];
@@ -65,8 +65,8 @@ export class Histories {
    * Records an invocation. Call it before sending the command. `key` names the history, and `behind` lists the
    * operations that must take effect earlier.
    */
-  begin(client: string, key: string, wanted: Wanted, behind: readonly Operation[] = []): Operation {
-    const operation = this.#begin(client, key, wanted, behind);
+  begin(client: string, key: string, planned: PlannedOperation, behind: readonly Operation[] = []): Operation {
+    const operation = this.#begin(client, key, planned, behind);
     const history = this.#byKey.get(key);
     if (history === undefined) this.#byKey.set(key, [operation]);
     else history.push(operation);
@@ -80,13 +80,13 @@ export class Histories {
     return operation;
   }
 
-  #begin(client: string, key: string, wanted: Wanted, behind: readonly Operation[]): Operation {
+  #begin(client: string, key: string, planned: PlannedOperation, behind: readonly Operation[]): Operation {
     const id = this.#all.length + 1;
     const base: Base = {
       id,
       client,
       key,
-      keys: wanted.keys,
+      keys: planned.keys,
       began: this.#moment(),
       beganMs: this.#nowMs(),
       ended: Number.POSITIVE_INFINITY,
@@ -95,7 +95,7 @@ export class Histories {
       behind,
     };
     const operation =
-      wanted.kind === "exec" ? makeExec(base, wanted) : { ...base, ...makeCommand(wanted.kind, wanted, `${id}`) };
+      planned.kind === "exec" ? makeExec(base, planned) : { ...base, ...makeCommand(planned.kind, planned, `${id}`) };
     this.#all.push(operation);
     this.#open.add(operation);
     return operation;
@@ -110,14 +110,14 @@ export class Histories {
   }
 }
 
-function makeExec(base: Base, { commands = [], watched = [] }: Wanted): ExecOperation {
+function makeExec(base: Base, { commands = [], watched = [] }: PlannedOperation): ExecOperation {
   const made = commands.map((command, at) => makeCommand(command.kind, command, `${base.id}:${at}`));
   return { ...base, kind: "exec", commands: made, watched, result: 0 };
 }
 
 function makeCommand(
   kind: Command["kind"],
-  { keys, only, expiresMs, valueBytes = 0 }: WantedCommand,
+  { keys, only, expiresMs, valueBytes = 0 }: PlannedCommand,
   number: string,
 ): Command {
   switch (kind) {

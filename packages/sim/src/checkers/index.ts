@@ -10,7 +10,7 @@
 
 export { checkAborts } from "./aborts.ts";
 export { Agreement, compareStates, type ReplicaState } from "./agreement.ts";
-export { Histories, type Wanted } from "./histories.ts";
+export { Histories, type PlannedOperation } from "./histories.ts";
 export { type Command, describe, isRead, type Operation, type Outcome, type Watched } from "./history.ts";
 export { checkKey, type Verdict } from "./linearizability.ts";
 export { type Place, PossibleStates } from "./possible-states.ts";

@@ -1,5 +1,5 @@
 import { Violation } from "../world/index.ts";
-import { execute, Keyspace, matches, type Seen, show, showReply, type Words } from "./model/index.ts";
+import { type Argv, execute, Keyspace, matches, type Seen, show, showReply } from "./model/index.ts";
 
 export interface Push {
   /** Unique in their queue. */
@@ -55,14 +55,14 @@ export function checkQueue({ key, pushes, takes, left, target }: QueueHistory): 
 
 /** A blocking command with its reply. */
 export interface Served {
-  readonly command: Words;
+  readonly command: Argv;
   readonly reply: Seen;
 }
 
 /**
  * Checks that the clients got the replies that Redis gives after `writes`. `clients` starts with the longest-waiting.
  */
-export function checkServingOrder(writes: readonly Words[], clients: readonly Served[]): void {
+export function checkServingOrder(writes: readonly Argv[], clients: readonly Served[]): void {
   const keys = new Keyspace(0);
   execute(keys, writes);
   const expected = clients.map(({ command }) => execute(keys, [command]));

@@ -1,5 +1,5 @@
 import type { CrashKind, SimHost } from "../node/index.ts";
-import { drawAwayMs, drawTwo, type Fault, fault, makeUnsound } from "./fault.ts";
+import { allowDataLoss, drawAwayMs, drawTwo, type Fault, fault } from "./fault.ts";
 import { crash } from "./process-faults.ts";
 
 /**
@@ -59,7 +59,7 @@ export const addressFaults: Readonly<Record<string, Fault>> = {
     inject(context, { node, awayMs }) {
       const host = context.host(node);
       // Wipe only a minority, even beyond the budget: a majority of empty directories looks like a new cluster.
-      if (!makeUnsound(context, host, "minority")) return false;
+      if (!allowDataLoss(context, host, "minority")) return false;
       crash(context, host, "power", awayMs);
       host.emptyDisk();
       return true;

@@ -2,14 +2,14 @@ import type { GroupId, NodeId } from "sherd/core/base";
 import type { ClusterMap } from "sherd/core/replication/cluster";
 
 /** What the checkers need to know about the disk corruption in a run. */
-export interface Soundness {
+export interface DataLosses {
   /**
    * The nodes whose disk may have lost or corrupted acknowledged data. Such a node may refuse to start, exit with a
    * corruption error, or stop a replica, at any time and permanently. It must never serve or replicate a wrong value.
    */
-  readonly unsoundNodes: ReadonlySet<NodeId>;
+  readonly nodesWithDataLoss: ReadonlySet<NodeId>;
   /** The groups that have a replica on such a node. */
-  readonly unsoundGroups: ReadonlySet<GroupId>;
+  readonly groupsWithDataLoss: ReadonlySet<GroupId>;
   /**
    * Whether some group has no majority of intact disks. Its data may then be unavailable forever. It must still never
    * serve wrong data or silently omit acknowledged writes.
@@ -21,9 +21,9 @@ export interface Soundness {
  * Limits which disks a run may corrupt. Within the budget, they are a minority of every group. A disk that was
  * corrupted once counts as unreliable for the rest of the run.
  */
-export class Budget implements Soundness {
-  readonly unsoundNodes: Set<NodeId> = new Set();
-  readonly unsoundGroups: Set<GroupId> = new Set();
+export class Budget implements DataLosses {
+  readonly nodesWithDataLoss: Set<NodeId> = new Set();
+  readonly groupsWithDataLoss: Set<GroupId> = new Set();
   readonly #groups: ReadonlyMap<GroupId, readonly NodeId[]>;
   readonly #unlimited: boolean;
 
@@ -34,7 +34,7 @@ export class Budget implements Soundness {
   }
 
   get budgetExceeded(): boolean {
-    return [...this.#groups.values()].some((members) => this.#unsoundAmong(members) * 2 >= members.length);
+    return [...this.#groups.values()].some((members) => this.#dataLossesAmong(members) * 2 >= members.length);
   }
 
   /**
@@ -42,18 +42,18 @@ export class Budget implements Soundness {
    * limit applies even to an unlimited run.
    */
   spend(node: NodeId, limit?: "minority"): boolean {
-    if (this.unsoundNodes.has(node)) return true;
+    if (this.nodesWithDataLoss.has(node)) return true;
     for (const members of this.#groups.values()) {
       if (this.#unlimited && limit === undefined) break;
-      if (members.includes(node) && (this.#unsoundAmong(members) + 1) * 2 >= members.length) return false;
+      if (members.includes(node) && (this.#dataLossesAmong(members) + 1) * 2 >= members.length) return false;
     }
-    this.unsoundNodes.add(node);
-    for (const [group, members] of this.#groups) if (members.includes(node)) this.unsoundGroups.add(group);
+    this.nodesWithDataLoss.add(node);
+    for (const [group, members] of this.#groups) if (members.includes(node)) this.groupsWithDataLoss.add(group);
     return true;
   }
 
-  #unsoundAmong(members: readonly NodeId[]): number {
-    return members.filter((member) => this.unsoundNodes.has(member)).length;
+  #dataLossesAmong(members: readonly NodeId[]): number {
+    return members.filter((member) => this.nodesWithDataLoss.has(member)).length;
   }
 }
 

@@ -1,5 +1,5 @@
 import type { SimHost } from "../node/index.ts";
-import { drawAwayMs, type Fault, type FaultContext, fault, makeUnsound } from "./fault.ts";
+import { allowDataLoss, drawAwayMs, type Fault, type FaultContext, fault } from "./fault.ts";
 
 /** Hangs range from less than an election timeout to more than the 10 s after which a node gives up on its disk. */
 const HANG_MS = [50, 4_000] as const;
@@ -113,5 +113,5 @@ function failure(what: "read" | "write"): Fault {
 /** Corrupts a node's disk if the budget allows it. */
 function damage(context: FaultContext, node: string, break_: (host: SimHost) => boolean): boolean {
   const host = context.host(node);
-  return makeUnsound(context, host) && break_(host);
+  return allowDataLoss(context, host) && break_(host);
 }

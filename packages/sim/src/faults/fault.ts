@@ -78,7 +78,7 @@ export function drawTwo(random: Random, { nodes }: FaultInputs): { from: string;
  * Marks a host's disk as unreliable. Returns false if the budget forbids it, or if the cluster is still bootstrapping,
  * which needs the disks of all initial nodes.
  */
-export function makeUnsound({ hosts, budget }: FaultContext, host: SimHost, limit?: "minority"): boolean {
+export function allowDataLoss({ hosts, budget }: FaultContext, host: SimHost, limit?: "minority"): boolean {
   if (!hosts.every(({ begun }) => begun) || !budget.spend(host.info.id, limit)) return false;
   host.unsound = true;
   return true;

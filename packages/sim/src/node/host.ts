@@ -258,13 +258,13 @@ export class SimHost {
 
   /**
    * Flips one bit of the engine's stored data, without affecting the process's memory. Returns false if nothing is
-   * stored. The host must be marked `unsound`.
+   * stored. Set `unsound` first.
    */
   flipRowBit(random: Random): boolean {
     return this.#storage.flipBit(random);
   }
 
-  /** Makes some of the engine's rows unreadable. Returns false if there are none. The host must be marked `unsound`. */
+  /** Makes some of the engine's rows unreadable. Returns false if there are none. Set `unsound` first. */
   loseRows(random: Random): boolean {
     return this.#storage.loseRows(random);
   }

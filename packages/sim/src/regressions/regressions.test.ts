@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import { Cluster } from "../cluster.ts";
 import { replaceMethods, type Sabotage, type SimHost } from "../node/index.ts";
 import { drawProfile } from "../profile.ts";
-import { Story } from "../testing/story.ts";
+import { Scenario } from "../testing/scenario.ts";
 import { Random, World } from "../world/index.ts";
 
 const KIB = 1024;
@@ -11,31 +11,31 @@ const KIB = 1024;
 const SMALL_LOG = { segmentBytes: 64 * KIB, frameBytesMax: 56 * KIB, retainedBytesMax: 64 * KIB };
 
 /** One of the others is away while more is written than the log keeps. */
-function leaveBehind(story: Story): { leader: SimHost; behind: SimHost; other: SimHost } {
-  const leader = story.leader();
-  const [behind, other] = story.others(leader) as [SimHost, SimHost];
+function leaveBehind(scenario: Scenario): { leader: SimHost; behind: SimHost; other: SimHost } {
+  const leader = scenario.leader();
+  const [behind, other] = scenario.others(leader) as [SimHost, SimHost];
   behind.process?.crash("process");
   for (let at = 0; at < 200; at += 1) {
-    const write = story.send(leader, "set", `k${at}`, false, 2 * KIB);
-    story.waitUntil("it is written", () => write.outcome === "done");
+    const write = scenario.send(leader, "set", `k${at}`, false, 2 * KIB);
+    scenario.waitUntil("it is written", () => write.outcome === "done");
   }
-  story.waitUntil("the log keeps nothing that it lacks", () => leader.node!.log.first(story.group) > 100);
+  scenario.waitUntil("the log keeps nothing that it lacks", () => leader.node!.log.first(scenario.group) > 100);
   return { leader, behind, other };
 }
 
 // Found by seed 506: positions of snapshots were known only from flushes of the process that sends them.
 test("a leader that has applied nothing since its start catches up the only other replica", () => {
-  const story = new Story(1n, undefined, SMALL_LOG);
-  const { leader, behind, other } = leaveBehind(story);
+  const scenario = new Scenario(1n, undefined, SMALL_LOG);
+  const { leader, behind, other } = leaveBehind(scenario);
   other.process?.crash("process");
-  story.pass(1_000);
+  scenario.runFor(1_000);
   leader.process?.crash("process");
   leader.start();
   behind.start();
-  story.waitUntil("it leads again", () => story.leaders().includes(leader));
-  const write = story.send(behind, "set", "k");
-  story.waitUntil("a majority serves", () => write.outcome === "done");
-  expect(story.world.coverage.of("log: snapshot installed")).toBeGreaterThanOrEqual(1);
+  scenario.waitUntil("it leads again", () => scenario.leaders().includes(leader));
+  const write = scenario.send(behind, "set", "k");
+  scenario.waitUntil("a majority serves", () => write.outcome === "done");
+  expect(scenario.world.coverage.of("log: snapshot installed")).toBeGreaterThanOrEqual(1);
 });
 
 /** docs/formats/messages.md: where a part of a transfer has its type, and, if that is `install`, MsgSnapshot. */
@@ -58,15 +58,15 @@ test("a MsgSnapshot that arrives as an ordinary Raft message does not terminate 
         real.send(to, message);
       },
     });
-  const story = new Story(2n, { links }, SMALL_LOG);
-  const { behind } = leaveBehind(story);
+  const scenario = new Scenario(2n, { links }, SMALL_LOG);
+  const { behind } = leaveBehind(scenario);
   behind.start();
-  const installed = (): boolean => story.world.coverage.of("log: snapshot installed") > 0;
-  story.waitUntil("the snapshot is installed", installed);
+  const installed = (): boolean => scenario.world.coverage.of("log: snapshot installed") > 0;
+  scenario.waitUntil("the snapshot is installed", installed);
   expect(bare).toBeGreaterThan(0);
   expect(behind.node?.raft.counters.messagesMalformed).toBeGreaterThan(0);
-  const write = story.send(behind, "set", "k");
-  story.waitUntil("it serves", () => write.outcome === "done");
+  const write = scenario.send(behind, "set", "k");
+  scenario.waitUntil("it serves", () => write.outcome === "done");
 });
 
 // Found by seed 1001 of profile swarm: two leaders of one term. A node whose disk was emptied, and one that had never met

@@ -4,7 +4,7 @@ import { EntryKind } from "sherd/core/raft";
 import { addToken, admitNode, drainNode, emptyMap } from "sherd/core/replication/cluster";
 import { expect, test } from "vitest";
 import { replaceMethods, type Sabotage, type SimHost } from "../node/index.ts";
-import { Story } from "../testing/story.ts";
+import { Scenario } from "../testing/scenario.ts";
 
 const KIB = 1024;
 /** A node that is away for a while needs a snapshot. */
@@ -48,21 +48,21 @@ class Stall {
   }
 }
 
-function change(story: Story, at: SimHost, make: ChangeMembers): void {
+function change(scenario: Scenario, at: SimHost, make: ChangeMembers): void {
   let answer: unknown;
   at.process?.run(() => at.node?.changeMembers(make, (reply) => (answer = reply)));
-  story.waitUntil("the answer", () => answer !== undefined);
+  scenario.waitUntil("the answer", () => answer !== undefined);
   expect(answer).toMatchObject({ type: "simple" });
 }
 
-function write(story: Story, at: SimHost, count: number): void {
+function write(scenario: Scenario, at: SimHost, count: number): void {
   for (let number = 0; number < count; number += 1) {
-    const operation = story.send(at, "set", `k${number % 10}`, false, 2 * KIB);
-    story.waitUntil("the write is answered", () => operation.outcome !== "open");
+    const operation = scenario.send(at, "set", `k${number % 10}`, false, 2 * KIB);
+    scenario.waitUntil("the write is answered", () => operation.outcome !== "open");
   }
 }
 
-function separate({ cluster: { network } }: Story, one: SimHost, others: readonly SimHost[]): void {
+function separate({ cluster: { network } }: Scenario, one: SimHost, others: readonly SimHost[]): void {
   for (const { info } of others) {
     network.block(one.info.id, info.id);
     network.block(info.id, one.info.id);
@@ -72,24 +72,29 @@ function separate({ cluster: { network } }: Story, one: SimHost, others: readonl
 }
 
 /** n4 replaces n2. n3 has queued the entry that makes n4 a learner, and misses the promotion and much else. */
-function leaveBehind(story: Story, stall: Stall, group: GroupId): void {
-  const [n1, n2, n3, n4] = [...story.cluster.hosts, ...story.cluster.spares] as [SimHost, SimHost, SimHost, SimHost];
-  story.waitUntil("n3 leads nothing", () => [...n3.node!.replicas()].every(({ leads }) => !leads));
+function leaveBehind(scenario: Scenario, stall: Stall, group: GroupId): void {
+  const [n1, n2, n3, n4] = [...scenario.cluster.hosts, ...scenario.cluster.spares] as [
+    SimHost,
+    SimHost,
+    SimHost,
+    SimHost,
+  ];
+  scenario.waitUntil("n3 leads nothing", () => [...n3.node!.replicas()].every(({ leads }) => !leads));
   stall.isStalled = true;
-  change(story, n1, (draft) => admitNode(draft, n4.info, CERTIFIED));
-  story.waitUntil("n4 is in the map", () => n1.node!.map.nodes.has(n4.info.id));
+  change(scenario, n1, (draft) => admitNode(draft, n4.info, CERTIFIED));
+  scenario.waitUntil("n4 is in the map", () => n1.node!.map.nodes.has(n4.info.id));
   n4.plan = emptyMap(n1.node!.map.clusterId);
   n4.start();
-  change(story, n1, (draft) => drainNode(draft, n2.name, "removed"));
-  story.waitUntil("a membership entry is queued", () => stall.hasQueuedChange);
+  change(scenario, n1, (draft) => drainNode(draft, n2.name, "removed"));
+  scenario.waitUntil("a membership entry is queued", () => stall.hasQueuedChange);
   // The commit index becomes durable with the next entry.
-  change(story, n1, (draft) => addToken(draft, { hash: "token", untilMs: 1 }, 0));
-  write(story, n1, 2);
-  separate(story, n3, [n1, n2, n4]);
-  story.world.run(story.world.nowMs + 30_000, () => !n1.node!.map.nodes.has(n2.info.id));
+  change(scenario, n1, (draft) => addToken(draft, { hash: "token", untilMs: 1 }, 0));
+  write(scenario, n1, 2);
+  separate(scenario, n3, [n1, n2, n4]);
+  scenario.world.run(scenario.world.nowMs + 30_000, () => !n1.node!.map.nodes.has(n2.info.id));
   expect(n4.node!.replicaOf(group)!.stateMachine.applied.confState).toMatchObject({ learners: [], votersOutgoing: [] });
-  write(story, n1, 200);
-  story.waitUntil("the log is compacted", () => n1.node!.log.first(group) > n3.node!.log.last(group) + 1);
+  write(scenario, n1, 200);
+  scenario.waitUntil("the log is compacted", () => n1.node!.log.first(group) > n3.node!.log.last(group) + 1);
 }
 
 const GROUPS = { "a shard": groupId(1), "the meta group": META_GROUP };
@@ -100,28 +105,33 @@ const CASES = Object.entries(GROUPS).flatMap(([name, group]) => RESTARTS.map((re
 test.each(CASES)("$name: a queued membership entry is not applied on top of a snapshot, $restart", (given) => {
   const { group, restart } = given;
   const stall = new Stall(group);
-  const story = new Story(4n, stall.sabotage, SMALL_LOG, 1);
-  const [n1, , n3, n4] = [...story.cluster.hosts, ...story.cluster.spares] as [SimHost, SimHost, SimHost, SimHost];
-  leaveBehind(story, stall, group);
+  const scenario = new Scenario(4n, stall.sabotage, SMALL_LOG, 1);
+  const [n1, , n3, n4] = [...scenario.cluster.hosts, ...scenario.cluster.spares] as [
+    SimHost,
+    SimHost,
+    SimHost,
+    SimHost,
+  ];
+  leaveBehind(scenario, stall, group);
   if (restart === "after a restart") {
     n3.process?.crash("process");
     n3.start();
   }
-  story.cluster.network.heal();
-  story.waitUntil("n3 accepts a snapshot", () => !stall.isStalled);
-  expect(story.world.coverage.of("snapshot accepted while a membership entry is queued")).toBeGreaterThan(0);
+  scenario.cluster.network.heal();
+  scenario.waitUntil("n3 accepts a snapshot", () => !stall.isStalled);
+  expect(scenario.world.coverage.of("snapshot accepted while a membership entry is queued")).toBeGreaterThan(0);
   if (restart === "with a crash during the install") {
     expect(n3.node!.replicaOf(group)!.transfers.installing).toBe(true);
     n3.process?.crash("power");
     n3.start();
   }
-  story.pass(5_000);
+  scenario.runFor(5_000);
   // n4 misses an entry, so only n3 can be elected once n1 is gone.
-  separate(story, n4, [n1, n3]);
-  story.pass(4_000);
-  change(story, n1, (draft) => addToken(draft, { hash: "another token", untilMs: 1 }, 0));
-  write(story, n1, 1);
+  separate(scenario, n4, [n1, n3]);
+  scenario.runFor(4_000);
+  change(scenario, n1, (draft) => addToken(draft, { hash: "another token", untilMs: 1 }, 0));
+  write(scenario, n1, 1);
   n1.process?.crash("power");
-  story.cluster.network.heal();
-  story.waitUntil("n3 leads", () => n3.node!.replicaOf(group)!.leads);
+  scenario.cluster.network.heal();
+  scenario.waitUntil("n3 leads", () => n3.node!.replicaOf(group)!.leads);
 });

@@ -4,9 +4,9 @@ import { describe, type Operation } from "../checkers/index.ts";
 import type { SimHost } from "../node/index.ts";
 import { type Random, Violation, type World } from "../world/index.ts";
 import { ClientConnection } from "./connection.ts";
+import { chooseDependent, chooseOperation, type Mixture, type PlannedOperation } from "./planned-operation.ts";
 import type { Recorder } from "./recorder.ts";
 import { Transmission } from "./transmission.ts";
-import { chooseDependent, chooseOperation, type Mixture, type Wanted } from "./wanted.ts";
 
 export interface ClientBehaviour {
   /** Whether the client uses the cluster port and follows MOVED, instead of using the forwarding port. */
@@ -38,9 +38,9 @@ export class Client {
   /** The operations in flight, in the order of their replies. */
   #open: Transmission[] = [];
   /** The operations to resend after a MOVED. */
-  #again: Wanted[] = [];
+  #again: PlannedOperation[] = [];
   /** The next transaction, which depends on values that were read after WATCH on this connection. */
-  #dependent: { readonly wanted: Wanted; readonly connection: ClientConnection } | undefined;
+  #dependent: { readonly planned: PlannedOperation; readonly connection: ClientConnection } | undefined;
 
   constructor(name: string, world: World, hosts: readonly SimHost[], recorder: Recorder, habits: ClientBehaviour) {
     this.name = name;
@@ -73,10 +73,10 @@ export class Client {
       return this.#later(RECONNECT_MS);
     }
     const sent: Operation[] = [];
-    const open = this.#choose(connection).map((wanted) => {
-      const operation = this.#recorder.begin(this.name, wanted.key, wanted, behind(sent, wanted));
+    const open = this.#choose(connection).map((planned) => {
+      const operation = this.#recorder.begin(this.name, planned.key, planned, behind(sent, planned));
       sent.push(operation);
-      return new Transmission(operation, wanted.watch === true);
+      return new Transmission(operation, planned.watch === true);
     });
     this.#open = open;
     connection.send(concatBytes(open.map(({ bytes }) => bytes)));
@@ -100,10 +100,10 @@ export class Client {
     this.#connection = undefined;
   }
 
-  #choose(connection: ClientConnection): readonly Wanted[] {
+  #choose(connection: ClientConnection): readonly PlannedOperation[] {
     const dependent = this.#dependent;
     this.#dependent = undefined;
-    if (dependent?.connection === connection) return [dependent.wanted];
+    if (dependent?.connection === connection) return [dependent.planned];
     const again = this.#again;
     this.#again = [];
     const chosen =
@@ -138,7 +138,7 @@ export class Client {
     const watched = sent.watched();
     const connection = this.#connection;
     if (watched !== undefined && connection !== undefined) {
-      this.#dependent = { wanted: chooseDependent(this.#random, sent.operation.key, watched), connection };
+      this.#dependent = { planned: chooseDependent(this.#random, sent.operation.key, watched), connection };
       return;
     }
     // It is unknown which keys are watched now, so start over with a new connection.
@@ -179,6 +179,6 @@ export class Client {
 }
 
 /** Returns the preceding operation of the pipeline in the same history, if any, which must take effect first. */
-function behind(sent: readonly Operation[], { key }: Wanted): Operation[] {
+function behind(sent: readonly Operation[], { key }: PlannedOperation): Operation[] {
   return sent.filter((operation) => operation.key === key).slice(-1);
 }

@@ -2,15 +2,15 @@ import type { SimHost } from "../node/index.ts";
 import type { Random, World } from "../world/index.ts";
 import { AtomicReadClient } from "./atomic-read-client.ts";
 import { Client } from "./client.ts";
+import { drawCommandNames, vocabularyOf } from "./command-generator.ts";
 import { Fuzzer } from "./fuzzer.ts";
 import { KeyspaceScanner } from "./keyspace-scanner.ts";
 import { SessionIntruder, SilentChangeWatcher } from "./level-3-clients.ts";
+import { type Mixture, WORKLOADS, type Workload } from "./planned-operation.ts";
 import type { Recorder } from "./recorder.ts";
 import { RetryingClient } from "./retrying-client.ts";
 import { StaleReader } from "./stale-reader.ts";
 import { StreamClient } from "./stream-client.ts";
-import { type Mixture, WORKLOADS, type Workload } from "./wanted.ts";
-import { drawWords, vocabularyOf } from "./words.ts";
 
 /** The number of clients and the size of their data. */
 export interface Load {
@@ -23,7 +23,7 @@ export interface Load {
   /**
    * The commands for the fuzzing clients. If set, the run has at least one such client. Drawn from the seed by default.
    */
-  readonly words?: readonly string[] | undefined;
+  readonly commandNames?: readonly string[] | undefined;
 }
 
 type SimClient =
@@ -41,14 +41,14 @@ type SimClient =
 const drawWeight = (random: Random): number => (random.chance(0.6) ? random.fraction() : 0);
 
 /** Half of the runs have stream clients. A run with a fixed command list has them if the list includes XADD. */
-const hasStream = (random: Random, words: Load["words"]): boolean =>
-  words === undefined ? random.chance(0.5) : words.includes("xadd");
+const hasStream = (random: Random, commandNames: Load["commandNames"]): boolean =>
+  commandNames === undefined ? random.chance(0.5) : commandNames.includes("xadd");
 
 /**
  * Some runs have clients that check atomic reads. A run with a fixed command list has them if the list includes GET.
  */
-const hasAtomicReads = (random: Random, words: Load["words"]): boolean =>
-  words === undefined ? random.chance(0.3) : words.includes("get");
+const hasAtomicReads = (random: Random, commandNames: Load["commandNames"]): boolean =>
+  commandNames === undefined ? random.chance(0.3) : commandNames.includes("get");
 
 /** These commands cannot be sent with random arguments. A run that lists one gets a dedicated client for it. */
 export const OWN_CLIENTS: readonly string[] = ["sherd.once", "watch"];
@@ -90,26 +90,26 @@ export function makeClients(world: World, hosts: readonly SimHost[], recorder: R
     clients.push(new StaleReader(`s${at}`, world, hosts, recorder, hotKeys));
   }
   if (surveys) clients.push(new KeyspaceScanner("k1", world, hosts, recorder, flushes));
-  const fuzzers = random.chance(0.6) || load.words !== undefined ? 1 + random.below(2) : 0;
+  const fuzzers = random.chance(0.6) || load.commandNames !== undefined ? 1 + random.below(2) : 0;
   const vocabulary = vocabularyOf(
-    load.words?.filter((word) => !OWN_CLIENTS.includes(word)) ?? drawWords(random.stream("words")),
+    load.commandNames?.filter((name) => !OWN_CLIENTS.includes(name)) ?? drawCommandNames(random.stream("words")),
   );
   for (let at = 1; at <= fuzzers; at += 1) {
     clients.push(new Fuzzer(`i${at}`, world, hosts, recorder, vocabulary));
   }
-  if (!flushes && hasStream(random.stream("stream"), load.words)) {
+  if (!flushes && hasStream(random.stream("stream"), load.commandNames)) {
     const habits = ["adds", "adds", "reads", "reads", "consumes", "consumes", "consumes"] as const;
     for (const [at, role] of habits.entries())
       clients.push(new StreamClient(`x${at + 1}`, role, world, hosts, recorder));
   }
-  if (hasAtomicReads(random.stream("whole"), load.words)) {
+  if (hasAtomicReads(random.stream("whole"), load.commandNames)) {
     for (const [at, role] of (["writes", "writes", "reads", "reads"] as const).entries())
       clients.push(new AtomicReadClient(`w${at + 1}`, role, world, hosts, recorder));
   }
-  if (load.words?.includes("sherd.once") ?? random.stream("intruder").chance(0.3)) {
+  if (load.commandNames?.includes("sherd.once") ?? random.stream("intruder").chance(0.3)) {
     clients.push(new SessionIntruder("n1", world, hosts, recorder));
   }
-  if (load.words?.includes("watch") ?? random.stream("silent changes").chance(0.3)) {
+  if (load.commandNames?.includes("watch") ?? random.stream("silent changes").chance(0.3)) {
     clients.push(new SilentChangeWatcher("v1", world, hosts, recorder));
   }
   for (let at = 1; at <= load.repeaters; at += 1) {

@@ -1,5 +1,6 @@
 import { type Place, PossibleStates } from "../checkers/index.ts";
 import {
+  type Argv,
   type Collection,
   Failure,
   Keyspace,
@@ -7,7 +8,6 @@ import {
   type Request,
   SCRIPTS,
   showReply,
-  type Words,
 } from "../checkers/model/index.ts";
 import { type Random, Violation } from "../world/index.ts";
 import { AWAY_DATABASE, CollectionRequests, HOME_DATABASE, type KeyNames } from "./collection-requests.ts";
@@ -37,7 +37,7 @@ export interface CollectionOptions {
   readonly mayLoseScripts: () => boolean;
 }
 
-const inAway = (words: Words): Request => [["select", `${AWAY_DATABASE}`], words, ["select", `${HOME_DATABASE}`]];
+const inAway = (argv: Argv): Request => [["select", `${AWAY_DATABASE}`], argv, ["select", `${HOME_DATABASE}`]];
 
 /**
  * The only client of a few collections, so the model can predict each of its replies.
@@ -146,7 +146,7 @@ export class CollectionClient {
 
   /** Usually replaces EVAL with EVALSHA once the script has been acknowledged, regardless of restarts since then. */
   #bySha(request: Request): Request {
-    const [name, lua = "", ...args] = request[0] as Words;
+    const [name, lua = "", ...args] = request[0] as Argv;
     const sha = request.length === 1 && name === "eval" ? this.#cached.get(lua) : undefined;
     return sha !== undefined && this.#random.chance(0.9) ? [["evalsha", sha, ...args]] : request;
   }
@@ -179,8 +179,8 @@ export class CollectionClient {
   #readsOf(places: readonly Place[]): Request[] {
     const partSize = this.#dependencies.isLimited ? 3 : 100;
     return places.flatMap(({ key, database }) =>
-      readsOf(key, this.#states.some.get(key, database), partSize).map((words) =>
-        database === HOME_DATABASE ? [words] : inAway(words),
+      readsOf(key, this.#states.some.get(key, database), partSize).map((argv) =>
+        database === HOME_DATABASE ? [argv] : inAway(argv),
       ),
     );
   }
@@ -188,7 +188,7 @@ export class CollectionClient {
   #fence(): void {
     const generation = this.#generation + 1;
     const [before, after] = [this.#names(), this.#names(generation)].map(({ near, far }) => [...near, far]);
-    const pairs = (before as Words).map((key, at) => [key, after?.[at] as string]);
+    const pairs = (before as Argv).map((key, at) => [key, after?.[at] as string]);
     const keys = [`${this.#options.tags[0]}generation`, ...pairs.flat()];
     this.#requester.send([[["eval", FENCE, `${keys.length}`, ...keys, `${generation}`]]], ([outcome = "unknown"]) => {
       this.#mayBeFenced ||= outcome === "unknown";
@@ -198,7 +198,7 @@ export class CollectionClient {
         throw new Violation("collections and scripts behave as in Redis", detail);
       }
       const renames = pairs.map((pair) => ["rename", ...pair]);
-      this.#states.fence([...renames, ...inAway(renames[0] as Words)]);
+      this.#states.fence([...renames, ...inAway(renames[0] as Argv)]);
       this.#dependencies.world.coverage.count("model: keys renamed after an unknown outcome");
       this.#generation = generation;
       this.#mayBeFenced = false;
@@ -213,10 +213,10 @@ const SIZE_COMMANDS = { list: "llen", hash: "hlen", set: "scard", zset: "zcard" 
 /**
  * Returns reads of a value's size and of all its members, in batches. A sorted set is read through both its B+trees.
  */
-function readsOf(key: string, value: Collection | undefined, partSize: number): Words[] {
+function readsOf(key: string, value: Collection | undefined, partSize: number): Argv[] {
   if (value === undefined) return [["exists", key]];
   const members = membersOf(value);
-  const reads: Words[] = [[SIZE_COMMANDS[value.kind], key]];
+  const reads: Argv[] = [[SIZE_COMMANDS[value.kind], key]];
   for (let from = 0; from < members.length; from += partSize) {
     const range = [`${from}`, `${from + partSize - 1}`];
     const part = members.slice(from, from + partSize);

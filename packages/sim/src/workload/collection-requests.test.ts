@@ -37,7 +37,7 @@ describe.skipIf(version === undefined)("the model", () => {
 
   async function send(request: Request): Promise<Seen> {
     const commands = request.length === 1 ? request : [["multi"], ...request, ["exec"]];
-    const replies = await Promise.all(commands.map((words) => redis.asker.value(words)));
+    const replies = await Promise.all(commands.map((argv) => redis.asker.value(argv)));
     return seenOf(replies.at(-1) as RespValue);
   }
 

@@ -1,14 +1,14 @@
 import {
+  type Argv,
   type Keyspace,
   type Kind,
   membersOf,
   type Request,
   SCRIPTS,
   type Script,
-  type Words,
 } from "../checkers/model/index.ts";
 import type { Random } from "../world/index.ts";
-import { type Parts, REPERTOIRES } from "./collection-words.ts";
+import { type Parts, REPERTOIRES } from "./collection-arguments.ts";
 
 /** No other clients use these databases, so their SCAN, DBSIZE, FLUSHDB and SWAPDB do not touch the model's keys. */
 export const HOME_DATABASE = 4;
@@ -46,7 +46,7 @@ export interface Situation {
   readonly mayCopy: boolean;
 }
 
-const evalOf = ({ lua }: Script, keys: Words, args: Words): Words => ["eval", lua, `${keys.length}`, ...keys, ...args];
+const evalOf = ({ lua }: Script, keys: Argv, args: Argv): Argv => ["eval", lua, `${keys.length}`, ...keys, ...args];
 
 /** Draws the requests of a client whose collections, mostly of one type, grow over many pages and shrink again. */
 export class CollectionRequests {
@@ -84,10 +84,10 @@ export class CollectionRequests {
     if (choice < 0.1)
       return random.chance(0.3) ? [...this.#commands(situation), this.#script(situation)] : this.#commands(situation);
     if (choice < 0.18) {
-      const calls = this.#commands(situation).flatMap((words) => [
+      const calls = this.#commands(situation).flatMap((argv) => [
         random.pick(["call", "pcall"]),
-        `${words.length}`,
-        ...words,
+        `${argv.length}`,
+        ...argv,
       ]);
       return [evalOf(SCRIPTS.sequence, [situation.names.far], calls)];
     }
@@ -97,7 +97,7 @@ export class CollectionRequests {
   }
 
   /** Draws the commands of a transaction or a script. Often one of them fails after others have written. */
-  #commands(situation: Situation): Words[] {
+  #commands(situation: Situation): Argv[] {
     const random = this.#random;
     const commands = Array.from({ length: 2 + random.below(3) }, () => this.#command(situation));
     const failing = ["lset", situation.names.far, "1000000", "beyond the end"];
@@ -105,26 +105,26 @@ export class CollectionRequests {
   }
 
   #betweenDatabases(key: string): Request {
-    const to = (database: number): Words =>
+    const to = (database: number): Argv =>
       this.#random.chance(0.5) ? ["move", key, `${database}`] : ["copy", key, key, "db", `${database}`, "replace"];
     if (this.#random.chance(0.5)) return [to(AWAY_DATABASE)];
     return [["select", `${AWAY_DATABASE}`], to(HOME_DATABASE), ["select", `${HOME_DATABASE}`]];
   }
 
-  #script(situation: Situation): Words {
+  #script(situation: Situation): Argv {
     const random = this.#random;
     const { parts, kind, size } = this.#drawKey(situation);
     if (size >= this.#sizeMax || random.chance(0.7)) return random.pick(REPERTOIRES[kind].scripts)(parts);
     return this.#fill(parts.key, kind, 2 + random.below(7), 1);
   }
 
-  #fill(key: string, kind: Kind, members: number, batch: number): Words {
+  #fill(key: string, kind: Kind, members: number, batch: number): Argv {
     const first = this.#number();
     const args = [this.#random.pick(FILLING[kind]), first, first + members - 1, this.#padding, this.#scores, batch];
     return evalOf(SCRIPTS.fill, [key], args.map(String));
   }
 
-  #command(situation: Situation): Words {
+  #command(situation: Situation): Argv {
     const random = this.#random;
     const { parts, kind, size } = this.#drawKey(situation);
     const { add, remove, read, store } = REPERTOIRES[kind];
@@ -138,7 +138,7 @@ export class CollectionRequests {
     return random.pick(adds ? add : remove)(parts);
   }
 
-  #onKeys(parts: Parts, { names, mayCopy }: Situation): Words {
+  #onKeys(parts: Parts, { names, mayCopy }: Situation): Argv {
     const { key } = parts;
     const other = parts.other();
     const name = this.#random.pick(["copy", "copy", "copy", "rename", "renamenx", "del", "type", "exists"]);
@@ -197,11 +197,11 @@ export class CollectionRequests {
   }
 
   /** Returns one item half of the time, because the product has a separate code path for changing a single member. */
-  #several(item: () => string | Words): Words {
-    const words = [item()].flat();
+  #several(item: () => string | Argv): Argv {
+    const argv = [item()].flat();
     const more = this.#random.chance(0.5) ? 0 : this.#random.below(this.#bulkMax);
-    for (let left = more; left > 0 && words.join("").length < ARGUMENT_BYTES_MAX; left -= 1)
-      words.push(...[item()].flat());
-    return words;
+    for (let left = more; left > 0 && argv.join("").length < ARGUMENT_BYTES_MAX; left -= 1)
+      argv.push(...[item()].flat());
+    return argv;
   }
 }

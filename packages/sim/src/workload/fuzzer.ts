@@ -2,8 +2,8 @@ import type { Reply } from "sherd/core/execution/commands";
 import type { SimHost } from "../node/index.ts";
 import { Violation, type World } from "../world/index.ts";
 import { Caller } from "./caller.ts";
+import { CommandGenerator, type Vocabulary } from "./command-generator.ts";
 import type { Recorder } from "./recorder.ts";
-import { type Vocabulary, Words } from "./words.ts";
 
 const TOGETHER_MAX = 4;
 const TRANSACTION_PROBABILITY = 0.15;
@@ -35,25 +35,30 @@ export class Fuzzer extends Caller {
   protected choose(): (readonly [string, ...string[]])[] {
     const commands = this.#chooseInOne();
     if (this.random.chance(SWAP_PROBABILITY)) {
-      const words = new Words(this.random, this.#vocabulary);
-      return [...commands, ["swapdb", words.database(), words.database()]];
+      const draw = new CommandGenerator(this.random, this.#vocabulary);
+      return [...commands, ["swapdb", draw.database(), draw.database()]];
     }
     if (!this.random.chance(DATABASE_PROBABILITY)) return commands;
     const last: [string, ...string[]][] = this.random.chance(0.1) ? [["flushdb"]] : [];
-    return [["select", new Words(this.random, this.#vocabulary).database()], ...commands, ...last, ["select", "0"]];
+    return [
+      ["select", new CommandGenerator(this.random, this.#vocabulary).database()],
+      ...commands,
+      ...last,
+      ["select", "0"],
+    ];
   }
 
   #chooseInOne(): (readonly [string, ...string[]])[] {
-    const words = new Words(this.random, this.#vocabulary);
+    const draw = new CommandGenerator(this.random, this.#vocabulary);
     const commands = Array.from({ length: 1 + this.random.below(TOGETHER_MAX) }, () => {
       const names = this.random.chance(RUN_PROBABILITY) ? RUNS : this.#vocabulary.commands;
-      return words.command(this.random.pick(names)) as [string, ...string[]];
+      return draw.command(this.random.pick(names)) as [string, ...string[]];
     });
     if (this.random.chance(SCRIPT_PROBABILITY)) {
-      return [...commands, this.random.chance(0.2) ? ["script", "flush"] : ["script", "load", words.script()]];
+      return [...commands, this.random.chance(0.2) ? ["script", "flush"] : ["script", "load", draw.script()]];
     }
     if (!this.random.chance(TRANSACTION_PROBABILITY)) return commands;
-    return [["watch", words.key()], ["multi"], ...commands, ["exec"]];
+    return [["watch", draw.key()], ["multi"], ...commands, ["exec"]];
   }
 
   protected judge(reply: Reply): void {

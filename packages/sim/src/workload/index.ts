@@ -12,8 +12,8 @@
 export { ATOMIC_KEYS } from "./atomic-read-client.ts";
 export { call, judge, slotOf } from "./call.ts";
 export { type Load, makeClients, OWN_CLIENTS } from "./clients.ts";
+export { COMMANDS, FUZZED_KEYS } from "./command-generator.ts";
 export { KeyspaceScanner } from "./keyspace-scanner.ts";
 export { ModelledClients } from "./modelled-clients.ts";
 export { Recorder } from "./recorder.ts";
 export { STREAM_KEY, StreamClient } from "./stream-client.ts";
-export { COMMANDS, FUZZED_KEYS } from "./words.ts";

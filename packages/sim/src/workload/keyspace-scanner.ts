@@ -75,8 +75,8 @@ export class KeyspaceScanner {
     this.#asked = asked;
     if ("scan" in asked) {
       const { cursor } = asked.scan;
-      const words = [cursor, "count", this.#random.pick(COUNTS)].map(latin1Bytes);
-      connection.send(encodeCommand(["scan", ...words]));
+      const args = [cursor, "count", this.#random.pick(COUNTS)].map(latin1Bytes);
+      connection.send(encodeCommand(["scan", ...args]));
     } else {
       connection.send(encodeCommand(["flush" in asked ? "flushall" : "dbsize"]));
     }

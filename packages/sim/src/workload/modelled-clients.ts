@@ -24,7 +24,7 @@ export interface ModelledOptions {
   /** Whether the run has tiny limits for commands. */
   readonly isLimited: boolean;
   /** See `Load`. */
-  readonly words: readonly string[] | undefined;
+  readonly commandNames: readonly string[] | undefined;
   /**
    * The other clients. If one of them sends FLUSHALL, which the model does not support, the run has no modelled
    * clients.
@@ -52,12 +52,12 @@ export class ModelledClients {
   #isStopped = false;
 
   constructor(world: World, options: ModelledOptions) {
-    const { hosts, isLimited, words, others } = options;
+    const { hosts, isLimited, commandNames, others } = options;
     const isFlushed = others.some((client) => client instanceof KeyspaceScanner && client.flushes);
     this.#dependencies = { world, hosts, isLimited };
     this.#options = options;
-    const has = (word: string, probability: number): boolean =>
-      !isFlushed && (words?.includes(word) ?? world.random.stream(`modelled ${word}`).chance(probability));
+    const has = (name: string, probability: number): boolean =>
+      !isFlushed && (commandNames?.includes(name) ?? world.random.stream(`modelled ${name}`).chance(probability));
     this.#users = Array.from({ length: has("lmove", 1) ? COLLECTION_CLIENTS : 0 }, (_, at) => this.#user(`m${at + 1}`));
     this.#hasQueues = has("blpop", 0.5);
   }
@@ -127,15 +127,15 @@ export class ModelledClients {
 
   /**
    * Reads all collections, lets the last round finish, and checks the order of blocked clients in the idle cluster.
-   * Call it once the cluster serves requests again through the `sound` hosts.
+   * Call it once the cluster serves requests again through the hosts that have lost no data.
    */
-  finish(sound: readonly SimHost[]): void {
-    this.#dependencies.hosts = sound;
+  finish(intactHosts: readonly SimHost[]): void {
+    this.#dependencies.hosts = intactHosts;
     this.#finishUsers();
     if (!this.#hasQueues) return;
     if (this.#round !== undefined) this.#await([this.#round]);
     // Each node measures its clients' waiting time with its own clock, so clock drift changes the order.
-    if (sound.some(({ clocks }) => Math.abs(clocks.steadyRate - 1) > CLOCK_DRIFT_MAX)) return;
+    if (intactHosts.some(({ clocks }) => Math.abs(clocks.steadyRate - 1) > CLOCK_DRIFT_MAX)) return;
     this.#await(Array.from({ length: QUIET_ROUNDS }, () => this.#startQuietRound()));
   }
 

@@ -1,5 +1,5 @@
 import { checkQueue, checkServingOrder, type Push, type Take } from "../checkers/index.ts";
-import { Failure, type Request, SCRIPTS, type Seen, show, showReply, type Words } from "../checkers/model/index.ts";
+import { type Argv, Failure, type Request, SCRIPTS, type Seen, show, showReply } from "../checkers/model/index.ts";
 import { type Random, Violation } from "../world/index.ts";
 import { type ClientDependencies, type Outcome, Requester } from "./requester.ts";
 
@@ -28,7 +28,7 @@ export interface Quiet {
 }
 
 interface Consumer extends Take {
-  readonly command: Words;
+  readonly command: Argv;
   readonly requester: Requester;
   readonly hasTimeout: boolean;
   elements: readonly string[] | undefined;
@@ -60,7 +60,7 @@ export class QueueRound {
   readonly #pushes: Push[] = [];
   #elements = 0;
   /** The single push of a quiet round, and when it was sent. */
-  #onlyPush: { readonly writes: readonly Words[]; readonly sentMs: number } | undefined;
+  #onlyPush: { readonly writes: readonly Argv[]; readonly sentMs: number } | undefined;
 
   /** `tag` must be a hash tag that no other round uses. */
   constructor(tag: string, dependencies: ClientDependencies, quiet?: Quiet) {
@@ -169,17 +169,17 @@ export class QueueRound {
   }
 
   /** Pushes elements with one command, a transaction or a script. Returns the commands. */
-  #push(count: number): readonly Words[] {
+  #push(count: number): readonly Argv[] {
     const random = this.#random;
     const elements = Array.from({ length: count }, (_, at) => `e${this.#elements + at}`);
     this.#elements += count;
-    const write = (some: readonly string[]): Words =>
+    const write = (some: readonly string[]): Argv =>
       this.#isList
         ? [random.pick(["lpush", "rpush"]), this.key, ...some]
         : ["zadd", this.key, ...some.flatMap((element) => [`${random.below(5)}`, element])];
     const writes =
       count > 1 && random.chance(0.5) ? [write(elements.slice(0, 1)), write(elements.slice(1))] : [write(elements)];
-    const calls = writes.flatMap((words) => ["call", `${words.length}`, ...words]);
+    const calls = writes.flatMap((argv) => ["call", `${argv.length}`, ...argv]);
     const request = random.chance(0.3) ? [["eval", SCRIPTS.sequence.lua, "1", this.key, ...calls]] : writes;
     this.#producer.send([request], ([outcome = "unknown"]) => {
       if (typeof outcome !== "string" && [outcome.reply].flat().some((reply) => typeof reply !== "number")) {

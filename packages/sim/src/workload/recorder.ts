@@ -4,10 +4,10 @@ import {
   isRead,
   type Operation,
   type Outcome,
+  type PlannedOperation,
   type StaleRead,
   StreamHistory,
   type Survey,
-  type Wanted,
 } from "../checkers/index.ts";
 import type { World } from "../world/index.ts";
 
@@ -52,8 +52,8 @@ export class Recorder {
     return this.#histories.of(key);
   }
 
-  begin(client: string, key: string, wanted: Wanted, behind?: readonly Operation[]): Operation {
-    return this.#histories.begin(client, key, wanted, behind);
+  begin(client: string, key: string, planned: PlannedOperation, behind?: readonly Operation[]): Operation {
+    return this.#histories.begin(client, key, planned, behind);
   }
 
   beginFlush(client: string): Operation {

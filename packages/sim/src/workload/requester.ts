@@ -1,7 +1,7 @@
 import { encodeCommand } from "@sherd/client/protocol";
 import { concatBytes, latin1, latin1Bytes } from "sherd/core/base";
 import type { Reply } from "sherd/core/execution/commands";
-import { Failure, type Request, type Seen, show, showReply, type Words } from "../checkers/model/index.ts";
+import { type Argv, Failure, type Request, type Seen, show, showReply } from "../checkers/model/index.ts";
 import type { SimHost } from "../node/index.ts";
 import { type Random, Violation, type World } from "../world/index.ts";
 import { ClientConnection } from "./connection.ts";
@@ -35,10 +35,10 @@ interface Batch {
   readonly done: (outcomes: readonly Outcome[]) => void;
 }
 
-const commandsOf = (request: Request): readonly Words[] =>
+const commandsOf = (request: Request): readonly Argv[] =>
   request.length === 1 ? request : [["multi"], ...request, ["exec"]];
 
-const encode = ([name = "", ...args]: Words): Uint8Array => encodeCommand([name, ...args.map(latin1Bytes)]);
+const encode = ([name = "", ...args]: Argv): Uint8Array => encodeCommand([name, ...args.map(latin1Bytes)]);
 
 /** Sends pipelines of requests to one database on the forwarding port, one pipeline at a time, and reports their outcomes. */
 export class Requester {

@@ -4,10 +4,10 @@ import type { SimHost } from "../node/index.ts";
 import { shardOf } from "../plan.ts";
 import type { Random, World } from "../world/index.ts";
 import { slotOf } from "./call.ts";
+import { chooseOperation, type Mixture, type PlannedOperation } from "./planned-operation.ts";
 import type { Recorder } from "./recorder.ts";
 import { RetryConnection } from "./retry-connection.ts";
 import { Transmission } from "./transmission.ts";
-import { chooseOperation, type Mixture, type Wanted } from "./wanted.ts";
 
 /** How many commands a client has in flight, and how long each lane waits before a new command and before a retry. */
 interface Pace {
@@ -106,15 +106,15 @@ class Lane {
   next(): void {
     this.#shared.world.after(this.#random.between(...this.#shared.pace.thinkMs), () => {
       if (this.#stopped) return;
-      const wanted = this.#choose();
-      this.#begin(this.#shared.recorder.begin(this.#name, wanted.key, wanted));
+      const planned = this.#choose();
+      this.#begin(this.#shared.recorder.begin(this.#name, planned.key, planned));
     });
   }
 
-  #choose(): Wanted {
+  #choose(): PlannedOperation {
     for (;;) {
-      const wanted = chooseOperation(this.#random, this.#shared.mixture);
-      if (wanted.watch !== true) return wanted;
+      const planned = chooseOperation(this.#random, this.#shared.mixture);
+      if (planned.watch !== true) return planned;
     }
   }
 

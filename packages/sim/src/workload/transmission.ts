@@ -22,8 +22,8 @@ export class Transmission {
   constructor(operation: Operation, watches: boolean, once: readonly string[] = []) {
     this.operation = operation;
     this.watches = watches;
-    const before = wordsBefore(operation, watches);
-    const own = operation.kind === "exec" ? ["EXEC"] : wordsOf(operation);
+    const before = commandsBefore(operation, watches);
+    const own = operation.kind === "exec" ? ["EXEC"] : argvOf(operation);
     this.#before = before.length;
     this.bytes = concatBytes([...before, [...once, ...own]].map(encodeCommand));
   }
@@ -61,11 +61,11 @@ export class Transmission {
   }
 }
 
-type Words = [string, ...Uint8Array[]];
+type Argv = [string, ...Uint8Array[]];
 
-const wordsOf = (command: Command): Words => [command.kind, ...argsOf(command)];
+const argvOf = (command: Command): Argv => [command.kind, ...argsOf(command)];
 
-function wordsBefore(operation: Operation, watches: boolean): Words[] {
+function commandsBefore(operation: Operation, watches: boolean): Argv[] {
   if (watches) return [["WATCH", ...operation.keys.map(latin1Bytes)]];
-  return operation.kind === "exec" ? [["MULTI"], ...operation.commands.map(wordsOf)] : [];
+  return operation.kind === "exec" ? [["MULTI"], ...operation.commands.map(argvOf)] : [];
 }

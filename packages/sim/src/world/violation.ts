@@ -2,14 +2,14 @@
 export class Violation extends Error {
   override readonly name = "Violation";
   /** A short name of the invariant. Runs that fail from the same bug share it. */
-  readonly promise: string;
+  readonly invariant: string;
   readonly detail: string;
   /** The history that shows the violation, if any, and the logical time up to which it is relevant. */
   readonly where: { readonly history: string; readonly moment: number } | undefined;
 
-  constructor(promise: string, detail: string, options?: { cause?: unknown; where?: Violation["where"] }) {
-    super(`${promise}: ${detail}`, options);
-    this.promise = promise;
+  constructor(invariant: string, detail: string, options?: { cause?: unknown; where?: Violation["where"] }) {
+    super(`${invariant}: ${detail}`, options);
+    this.invariant = invariant;
     this.detail = detail;
     this.where = options?.where;
   }

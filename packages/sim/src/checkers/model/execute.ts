@@ -8,9 +8,9 @@ import { SET_COMMANDS } from "./sets.ts";
 import { SORTED_SET_COMMANDS } from "./sorted-sets.ts";
 
 /** A command with its arguments. Names and options are in lower case. */
-export type Words = readonly string[];
+export type Argv = readonly string[];
 /** One atomic step: a single command, or several between MULTI and EXEC. */
-export type Request = readonly Words[];
+export type Request = readonly Argv[];
 
 const scriptOf = (textOrSha: string | undefined) =>
   Object.entries(SCRIPTS).find(([, { lua, sha }]) => textOrSha === lua || textOrSha === sha);
@@ -21,7 +21,7 @@ const evaluate: Command = (keys, textOrSha, _keyCount, ...args) => {
   if (script === undefined) throw new RangeError(`The model does not know the script ${textOrSha}.`);
   const { database } = keys;
   try {
-    return script.run({ call: (...words) => call(keys, words), pcall: (...words) => pcall(keys, words) }, ...args);
+    return script.run({ call: (...argv) => call(keys, argv), pcall: (...argv) => pcall(keys, argv) }, ...args);
   } finally {
     keys.database = database;
   }
@@ -37,15 +37,15 @@ const COMMANDS: Commands = {
   evalsha: evaluate,
 };
 
-function call(keys: Keyspace, [name = "", ...args]: Words): Expected {
+function call(keys: Keyspace, [name = "", ...args]: Argv): Expected {
   const command = COMMANDS[name];
   if (command === undefined) throw new RangeError(`The model does not know the command ${name}.`);
   return command(keys, ...args);
 }
 
-function pcall(keys: Keyspace, words: Words): Expected {
+function pcall(keys: Keyspace, argv: Argv): Expected {
   try {
-    return call(keys, words);
+    return call(keys, argv);
   } catch (error) {
     if (error instanceof Failure) return error;
     throw error;
@@ -54,10 +54,10 @@ function pcall(keys: Keyspace, words: Words): Expected {
 
 /** Applies a request and returns its reply. In a transaction, the commands after a failed one still run. */
 export function execute(keys: Keyspace, request: Request): Expected {
-  const replies = request.map((words) => pcall(keys, words));
+  const replies = request.map((argv) => pcall(keys, argv));
   return request.length === 1 ? (replies[0] as Expected) : replies;
 }
 
 /** For reports: scripts appear by their names. */
 export const show = (request: Request): string =>
-  request.map((words) => words.map((word) => scriptOf(word)?.[0] ?? showReply(word)).join(" ")).join("; ");
+  request.map((argv) => argv.map((word) => scriptOf(word)?.[0] ?? showReply(word)).join(" ")).join("; ");

@@ -6,7 +6,7 @@
  * - The model imports nothing from the product, so it cannot share a mistake that all replicas make.
  * - `workload/collection-requests.test.ts` compares it with `redis-server` on the simulated clients' requests.
  */
-export { execute, type Request, show, type Words } from "./execute.ts";
+export { type Argv, execute, type Request, show } from "./execute.ts";
 export { type Collection, Keyspace, type Kind, membersOf } from "./keyspace.ts";
 export { type Expected, Failure, matches, type Seen, showReply } from "./replies.ts";
 export { SCRIPTS, type Script } from "./scripts.ts";

@@ -3,8 +3,8 @@ import { type Expected, Failure, type Unordered } from "./replies.ts";
 
 /** What a script can do: `call` throws the `Failure` that `pcall` returns. */
 export interface Redis {
-  readonly call: (...words: string[]) => Expected;
-  readonly pcall: (...words: string[]) => Expected;
+  readonly call: (...argv: string[]) => Expected;
+  readonly pcall: (...argv: string[]) => Expected;
 }
 
 /** A script in Lua, and the same in TypeScript. `run` is given the keys, followed by the arguments. */

@@ -1,4 +1,4 @@
-import type { Kind, Words } from "../checkers/model/index.ts";
+import type { Argv, Kind } from "../checkers/model/index.ts";
 
 /** Draws the arguments of a command on one key, so that most of them match the key's contents. */
 export interface Parts {
@@ -13,29 +13,29 @@ export interface Parts {
   value(): string;
   score(): string;
   /** One or several items for a variadic command such as ZADD. */
-  several(item: () => string | Words): Words;
+  several(item: () => string | Argv): Argv;
   /** A positive or negative index, occasionally out of range. */
   index(): string;
   /** A count from 1 to a large part of the key's size. */
   count(): string;
   /** A range of indexes. */
-  range(): Words;
+  range(): Argv;
   /** A range of indexes that excludes some members at both ends, or nearly all of them. */
-  keptRange(): Words;
-  scoreRange(): Words;
+  keptRange(): Argv;
+  scoreRange(): Argv;
   /** `numkeys key [key ...]`. */
-  numberedKeys(): Words;
+  numberedKeys(): Argv;
   /** One of the texts, split into arguments. */
-  oneOf(...texts: string[]): Words;
+  oneOf(...texts: string[]): Argv;
   /** A call of one of the model's scripts. */
   script(
     name: "overflow" | "transfer" | "promote" | "popAndReturn" | "countByScan",
-    keys: Words,
+    keys: Argv,
     ...args: string[]
-  ): Words;
+  ): Argv;
 }
 
-type Draw = (parts: Parts) => Words;
+type Draw = (parts: Parts) => Argv;
 
 /** The commands of one data type, grouped by their effect on the size of the key. */
 export interface Repertoire {
@@ -115,9 +115,9 @@ const SET: Repertoire = {
   scripts: [(p) => p.script("popAndReturn", [p.key], p.count())],
 };
 
-const zaddOptions = (p: Parts): Words => p.oneOf("", "ch", "nx", "xx ch", "gt ch", "lt", "xx gt");
+const zaddOptions = (p: Parts): Argv => p.oneOf("", "ch", "nx", "xx ch", "gt ch", "lt", "xx gt");
 
-const scoreRangeOptions = (p: Parts): Words => [
+const scoreRangeOptions = (p: Parts): Argv => [
   ...p.scoreRange(),
   "byscore",
   "limit",

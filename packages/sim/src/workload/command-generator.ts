@@ -1,15 +1,15 @@
 import { allCommands } from "sherd/core/execution/commands";
 import type { Random } from "../world/index.ts";
 import { SCRIPTS, scriptName } from "./scripts.ts";
-import { STREAM_ARGUMENTS } from "./stream-words.ts";
-import { VALUE_ARGUMENTS } from "./value-words.ts";
+import { STREAM_ARGUMENTS } from "./stream-arguments.ts";
+import { VALUE_ARGUMENTS } from "./value-arguments.ts";
 
 const TAGS = 8;
 const ANY_SLOTS_PROBABILITY = 0.3;
 const NAMES = ["a", "b", "c"] as const;
 /** Each collection type has its own keys, so that most commands find a value of the right type. */
 const FAMILIES = ["hash", "list", "set", "sorted-set", "stream"] as const;
-/** All keys that `Words` can generate. */
+/** All keys that `CommandGenerator` can generate. */
 export const FUZZED_KEYS: ReadonlySet<string> = new Set(
   Array.from({ length: TAGS }, (_, tag) => [...NAMES, ...FAMILIES].map((name) => `{any:${tag}}${name}`)).flat(),
 );
@@ -25,7 +25,7 @@ export interface Vocabulary {
 }
 
 /** Draws random command arguments. Usually all keys are in one slot. */
-export class Words {
+export class CommandGenerator {
   readonly #random: Random;
   readonly #vocabulary: Vocabulary;
   /** The hash tag of all keys, or undefined if the keys may be in any slot. */
@@ -114,8 +114,8 @@ export class Words {
     return String(1 + this.#random.below(20));
   }
 
-  one(...words: readonly string[]): string {
-    return this.#random.pick(words);
+  one(...draw: readonly string[]): string {
+    return this.#random.pick(draw);
   }
 
   /** Returns one of the options, or none. */
@@ -135,13 +135,13 @@ export class Words {
   }
 }
 
-type Arguments = (words: Words) => readonly string[];
+type Arguments = (draw: CommandGenerator) => readonly string[];
 
-const pairs: Arguments = (words) => words.pairs();
-const keyAndValue: Arguments = (words) => [words.key(), words.value()];
-const keyAndNumber: Arguments = (words) => [words.key(), words.number()];
-const fromTo: Arguments = (words) => [words.key(), words.offset(), words.offset()];
-const twoKeys: Arguments = (words) => [words.key(), words.key()];
+const pairs: Arguments = (draw) => draw.pairs();
+const keyAndValue: Arguments = (draw) => [draw.key(), draw.value()];
+const keyAndNumber: Arguments = (draw) => [draw.key(), draw.number()];
+const fromTo: Arguments = (draw) => [draw.key(), draw.offset(), draw.offset()];
+const twoKeys: Arguments = (draw) => [draw.key(), draw.key()];
 const CONDITIONS = [["nx"], ["xx"], ["gt"], ["lt"]] as const;
 
 /** The argument generators of commands that need more than keys. Some arguments are invalid on purpose. */
@@ -149,41 +149,41 @@ const ARGUMENTS: Readonly<Record<string, Arguments>> = {
   ...VALUE_ARGUMENTS,
   ...STREAM_ARGUMENTS,
   append: keyAndValue,
-  bitfield: (words) => [words.key(), ...words.fields()],
-  bitfield_ro: (words) => [words.key(), "get", "u8", words.offset()],
-  bitop: (words) => [words.one("and", "or", "xor"), words.key(), ...words.keys()],
-  bitpos: (words) => [words.key(), words.one("0", "1")],
-  copy: (words) => [words.key(), words.key(), ...words.maybe(["replace"], ["db", words.database(), "replace"])],
+  bitfield: (draw) => [draw.key(), ...draw.fields()],
+  bitfield_ro: (draw) => [draw.key(), "get", "u8", draw.offset()],
+  bitop: (draw) => [draw.one("and", "or", "xor"), draw.key(), ...draw.keys()],
+  bitpos: (draw) => [draw.key(), draw.one("0", "1")],
+  copy: (draw) => [draw.key(), draw.key(), ...draw.maybe(["replace"], ["db", draw.database(), "replace"])],
   decrby: keyAndNumber,
-  eval: (words) => [words.script(), ...words.scripted()],
-  eval_ro: (words) => [words.script(), ...words.scripted()],
-  evalsha: (words) => [scriptName(words.script()), ...words.scripted()],
-  evalsha_ro: (words) => [scriptName(words.script()), ...words.scripted()],
-  expire: (words) => [words.key(), words.seconds(), ...words.maybe(...CONDITIONS)],
-  expireat: (words) => [words.key(), words.date(), ...words.maybe(...CONDITIONS)],
-  getbit: (words) => [words.key(), words.offset()],
-  getex: (words) => [words.key(), ...words.maybe(["persist"], ["px", words.ms()])],
+  eval: (draw) => [draw.script(), ...draw.scripted()],
+  eval_ro: (draw) => [draw.script(), ...draw.scripted()],
+  evalsha: (draw) => [scriptName(draw.script()), ...draw.scripted()],
+  evalsha_ro: (draw) => [scriptName(draw.script()), ...draw.scripted()],
+  expire: (draw) => [draw.key(), draw.seconds(), ...draw.maybe(...CONDITIONS)],
+  expireat: (draw) => [draw.key(), draw.date(), ...draw.maybe(...CONDITIONS)],
+  getbit: (draw) => [draw.key(), draw.offset()],
+  getex: (draw) => [draw.key(), ...draw.maybe(["persist"], ["px", draw.ms()])],
   getrange: fromTo,
   getset: keyAndValue,
   incrby: keyAndNumber,
-  incrbyfloat: (words) => [words.key(), words.one("0.5", "-3.25", "1e2")],
+  incrbyfloat: (draw) => [draw.key(), draw.one("0.5", "-3.25", "1e2")],
   lcs: twoKeys,
   mset: pairs,
   msetnx: pairs,
-  move: (words) => [words.key(), words.database()],
-  pexpire: (words) => [words.key(), words.ms(), ...words.maybe(...CONDITIONS)],
-  pexpireat: (words) => [words.key(), `${words.date()}000`, ...words.maybe(...CONDITIONS)],
-  psetex: (words) => [words.key(), words.ms(), words.value()],
+  move: (draw) => [draw.key(), draw.database()],
+  pexpire: (draw) => [draw.key(), draw.ms(), ...draw.maybe(...CONDITIONS)],
+  pexpireat: (draw) => [draw.key(), `${draw.date()}000`, ...draw.maybe(...CONDITIONS)],
+  psetex: (draw) => [draw.key(), draw.ms(), draw.value()],
   rename: twoKeys,
   renamenx: twoKeys,
-  set: (words) => [
-    ...keyAndValue(words),
-    ...words.maybe(["px", words.ms()], ["keepttl"], ["get"], ["nx"], ["xx", "keepttl", "get"]),
+  set: (draw) => [
+    ...keyAndValue(draw),
+    ...draw.maybe(["px", draw.ms()], ["keepttl"], ["get"], ["nx"], ["xx", "keepttl", "get"]),
   ],
-  setbit: (words) => [words.key(), words.offset(), words.one("0", "1")],
-  setex: (words) => [words.key(), words.seconds(), words.value()],
+  setbit: (draw) => [draw.key(), draw.offset(), draw.one("0", "1")],
+  setex: (draw) => [draw.key(), draw.seconds(), draw.value()],
   setnx: keyAndValue,
-  setrange: (words) => [words.key(), words.offset(), words.value()],
+  setrange: (draw) => [draw.key(), draw.offset(), draw.value()],
   substr: fromTo,
 };
 
@@ -211,7 +211,7 @@ const SHARED = ["copy", "del", "pexpire", "rename"] as const;
  * Draws the commands of a run: all commands or, in half of the runs, those of one data type and a few generic ones.
  * With all commands, each is too rare for any value to grow to many pages.
  */
-export function drawWords(random: Random): readonly string[] {
+export function drawCommandNames(random: Random): readonly string[] {
   if (random.chance(0.5)) return COMMANDS;
   const family = random.pick(FAMILIES);
   return [...SHARED, ...COMMANDS.filter((name) => familyOf.get(name) === family)];

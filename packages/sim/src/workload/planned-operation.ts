@@ -1,8 +1,8 @@
-import type { Wanted as Recorded, Watched } from "../checkers/index.ts";
+import type { PlannedOperation as Recorded, Watched } from "../checkers/index.ts";
 import type { Random } from "../world/index.ts";
 
 /** The operation that a client plans to send next. */
-export interface Wanted extends Recorded {
+export interface PlannedOperation extends Recorded {
   /** The name of the operation's history. */
   readonly key: string;
   /** Whether a WATCH precedes this read. A transaction that depends on the result follows it. */
@@ -41,7 +41,7 @@ const TRANSACTION_COMMANDS_MAX = 4;
 const TAGS = 24;
 const TAG_KEYS = ["a", "b", "c"] as const;
 
-export function chooseOperation(random: Random, mixture: Mixture): Wanted {
+export function chooseOperation(random: Random, mixture: Mixture): PlannedOperation {
   switch (chooseWorkload(random, mixture)) {
     case "registers":
       return chooseRegister(random, mixture);
@@ -58,7 +58,7 @@ export function chooseOperation(random: Random, mixture: Mixture): Wanted {
   }
 }
 
-const single = (kind: Recorded["kind"], key: string): Wanted => ({ kind, key, keys: [key] });
+const single = (kind: Recorded["kind"], key: string): PlannedOperation => ({ kind, key, keys: [key] });
 
 function chooseWorkload(random: Random, { weights }: Mixture): Workload {
   let at = random.fraction() * WORKLOADS.reduce((sum, workload) => sum + weights[workload], 0);
@@ -69,7 +69,7 @@ function chooseWorkload(random: Random, { weights }: Mixture): Workload {
   return "registers";
 }
 
-function chooseRegister(random: Random, mixture: Mixture): Wanted {
+function chooseRegister(random: Random, mixture: Mixture): PlannedOperation {
   const kind = random.chance(0.45) ? "get" : random.chance(0.2) ? "del" : "set";
   const valueBytes = random.chance(mixture.longValueProbability) ? random.below(mixture.longValueBytes) : 0;
   const hot = random.chance(mixture.hotProbability);
@@ -79,7 +79,7 @@ function chooseRegister(random: Random, mixture: Mixture): Wanted {
   return { kind, key, keys: [key], valueBytes };
 }
 
-function chooseExpiring(random: Random): Wanted {
+function chooseExpiring(random: Random): PlannedOperation {
   const key = `ttl:${random.below(EXPIRING)}`;
   if (random.chance(0.6)) return single(random.chance(0.1) ? "del" : "get", key);
   const expires = random.chance(0.7) ? { expiresMs: 1 + random.below(EXPIRES_MS_MAX) } : {};
@@ -87,7 +87,7 @@ function chooseExpiring(random: Random): Wanted {
 }
 
 /** Chooses an operation on keys of one slot, to check that multi-key commands are atomic. */
-function chooseInSlot(random: Random): Wanted {
+function chooseInSlot(random: Random): PlannedOperation {
   const key = `{tag:${random.below(TAGS)}}`;
   const all = TAG_KEYS.map((name) => key + name);
   const one = [random.pick(all)];
@@ -113,7 +113,7 @@ function chooseInSlot(random: Random): Wanted {
 type Part = NonNullable<Recorded["commands"]>[number];
 
 /** Chooses an operation on the keys of one tag: two values, and a counter that only transactions change. */
-function chooseTransaction(random: Random): Wanted {
+function chooseTransaction(random: Random): PlannedOperation {
   const key = `{txn:${random.below(TRANSACTION_TAGS)}}`;
   const [first, second, counter] = [`${key}a`, `${key}b`, `${key}n`];
   const all = [first, second, counter];
@@ -142,7 +142,7 @@ function chooseTransaction(random: Random): Wanted {
   }
 }
 
-function exec(key: string, commands: readonly Part[], watched: readonly Watched[] = []): Wanted {
+function exec(key: string, commands: readonly Part[], watched: readonly Watched[] = []): PlannedOperation {
   const keys = [...new Set([...watched.map((one) => one.key), ...commands.flatMap((command) => command.keys)])];
   return { kind: "exec", key, keys, commands, watched };
 }
@@ -168,7 +168,7 @@ function choosePart(random: Random, values: readonly string[], counter: string):
 }
 
 /** Chooses the compare-and-set transaction that follows a read of watched keys. */
-export function chooseDependent(random: Random, key: string, watched: readonly Watched[]): Wanted {
+export function chooseDependent(random: Random, key: string, watched: readonly Watched[]): PlannedOperation {
   const values = [`${key}a`, `${key}b`];
   const counter = `${key}n`;
   const depends: Part[] = watched.map((one) =>

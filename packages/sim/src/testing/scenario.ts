@@ -10,7 +10,7 @@ import { World } from "../world/index.ts";
 const KIB = 1024;
 
 /** A cluster of one shard on three nodes for scripted scenarios. It has no workload and no faults of its own. */
-export class Story {
+export class Scenario {
   readonly world: World;
   readonly cluster: Cluster;
   readonly group: GroupId = groupId(1);
@@ -40,10 +40,10 @@ export class Story {
     });
     this.cluster.start();
     this.waitUntil("a leader", () => this.leaders().length === 1);
-    this.pass(2_500);
+    this.runFor(2_500);
   }
 
-  pass(ms: number): void {
+  runFor(ms: number): void {
     this.world.run(this.world.nowMs + ms);
   }
 

@@ -4,7 +4,7 @@ import { concatBytes, latin1Bytes } from "sherd/core/base";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { Asker, RedisOracle, redisVersion } from "../../server/src/core/execution/commands/testing/redis.ts";
 import { shown } from "../../server/src/core/execution/commands/testing/rows.ts";
-import { Story } from "./testing/story.ts";
+import { Scenario } from "./testing/scenario.ts";
 import { ClientConnection } from "./workload/connection.ts";
 
 const version = redisVersion();
@@ -23,14 +23,14 @@ type Step =
 
 const BEGIN = ["flushall", "xgroup create s1 g $ mkstream", "xgroup create s2 g $ mkstream"];
 
-const wordsOf = (line: string): string[] => line.split(" ");
+const argvOf = (line: string): string[] => line.split(" ");
 
 /** The commands that the writer sends; `ID`: the next id of an entry. */
 function sent({ writes, as }: Extract<Step, { writes: unknown }>, nextId: () => string): string[][] {
-  const lines = writes.map((line) => wordsOf(line.replace("ID", nextId)));
+  const lines = writes.map((line) => argvOf(line.replace("ID", nextId)));
   if (as === "pipeline") return lines;
   if (as === "exec") return [["multi"], ...lines, ["exec"]];
-  const calls = lines.map((words) => `redis.call(${words.map((word) => `'${word}'`).join(",")})`);
+  const calls = lines.map((argv) => `redis.call(${argv.map((word) => `'${word}'`).join(",")})`);
   return [["eval", calls.join("\n"), "0"]];
 }
 
@@ -39,7 +39,7 @@ type Answers = readonly string[];
 
 interface Side {
   begin(): Promise<void>;
-  wait(client: number, words: readonly string[]): Promise<Answers>;
+  wait(client: number, argv: readonly string[]): Promise<Answers>;
   write(commands: readonly (readonly string[])[]): Promise<Answers>;
   end(): Promise<void>;
 }
@@ -56,14 +56,14 @@ class Theirs implements Side {
 
   async begin(): Promise<void> {
     const { path, asker } = this.#redis;
-    for (const line of BEGIN) await asker.ask(wordsOf(line));
+    for (const line of BEGIN) await asker.ask(argvOf(line));
     this.#clients = await Promise.all(Array.from({ length: CLIENTS }, () => Asker.connect({ path })));
     this.#open = 0;
   }
 
-  async wait(client: number, words: readonly string[]): Promise<Answers> {
+  async wait(client: number, argv: readonly string[]): Promise<Answers> {
     this.#open += 1;
-    void (this.#clients[client] as Asker).ask(words).then(
+    void (this.#clients[client] as Asker).ask(argv).then(
       (answer) => {
         this.#open -= 1;
         this.#answers.push(`${client}: ${answer}`);
@@ -75,7 +75,7 @@ class Theirs implements Side {
 
   async write(commands: readonly (readonly string[])[]): Promise<Answers> {
     const { asker } = this.#redis;
-    const answers = await Promise.all(commands.map((words) => asker.ask(words)));
+    const answers = await Promise.all(commands.map((argv) => asker.ask(argv)));
     return [...answers, ...(await this.#settled())];
   }
 
@@ -95,7 +95,7 @@ class Theirs implements Side {
 
 class Ours implements Side {
   /** With this seed no node stalls: who waits longest is judged by their clocks. */
-  readonly #story: Story = new Story(8n);
+  readonly #scenario: Scenario = new Scenario(8n);
   /** Consumers of a group take theirs together, so their order is kept at one node alone. */
   readonly #nodes: number;
   #writer: ClientConnection | undefined;
@@ -105,7 +105,7 @@ class Ours implements Side {
 
   constructor(nodes: number) {
     this.#nodes = nodes;
-    for (const { process, node } of this.#story.cluster.hosts) {
+    for (const { process, node } of this.#scenario.cluster.hosts) {
       process?.run(() => {
         const times = new Set(Array.from({ length: 1_000 }, () => node?.nowMs));
         expect(times.size, "another seed is needed, with which clocks stand still within an event").toBe(1);
@@ -114,7 +114,7 @@ class Ours implements Side {
   }
 
   #connect(at: number, onReply: (answer: string) => void): ClientConnection {
-    const { world, cluster } = this.#story;
+    const { world, cluster } = this.#scenario;
     const host = cluster.hosts[at % this.#nodes]!;
     const connection = ClientConnection.open(world, world.random.stream("clients"), host, false, {
       onReply: (reply) => onReply(shown(reply)),
@@ -126,14 +126,14 @@ class Ours implements Side {
 
   async begin(): Promise<void> {
     this.#writer ??= this.#connect(1, (answer) => this.#written.push(answer));
-    await this.write(BEGIN.map(wordsOf));
+    await this.write(BEGIN.map(argvOf));
     this.#clients = Array.from({ length: CLIENTS }, (_, client) =>
       this.#connect(client, (answer) => this.#answers.push(`${client}: ${answer}`)),
     );
   }
 
-  async wait(client: number, words: readonly string[]): Promise<Answers> {
-    this.#send(this.#clients[client], [words]);
+  async wait(client: number, argv: readonly string[]): Promise<Answers> {
+    this.#send(this.#clients[client], [argv]);
     return this.#answers.splice(0).sort();
   }
 
@@ -146,13 +146,13 @@ class Ours implements Side {
     connection?.send(
       concatBytes(commands.map(([name = "", ...args]) => encodeCommand([name, ...args.map(latin1Bytes)]))),
     );
-    this.#story.pass(STEP_MS);
+    this.#scenario.runFor(STEP_MS);
   }
 
   async end(): Promise<void> {
     for (const client of this.#clients) client.close();
     // The leader has forgotten them.
-    this.#story.pass(4_000);
+    this.#scenario.runFor(4_000);
   }
 }
 
@@ -172,22 +172,22 @@ async function compareSteps(theirs: Side, ours: Side, steps: readonly Step[]): P
   const seen: string[] = [];
   for (const step of steps) {
     if ("client" in step && waiting.has(step.client)) continue;
-    const words = "client" in step ? [wordsOf(step.line)] : sent(step, nextId);
-    const run = (side: Side) => ("client" in step ? side.wait(step.client, words[0]!) : side.write(words));
+    const argv = "client" in step ? [argvOf(step.line)] : sent(step, nextId);
+    const run = (side: Side) => ("client" in step ? side.wait(step.client, argv[0]!) : side.write(argv));
     const [expected, answers] = [await run(theirs), await run(ours)];
     if ("client" in step) waiting.add(step.client);
-    seen.push(`${"client" in step ? step.client : "writer"}: ${words.map((one) => one.join(" ")).join("; ")}`);
+    seen.push(`${"client" in step ? step.client : "writer"}: ${argv.map((one) => one.join(" ")).join("; ")}`);
     expect(answers, seen.join("\n")).toEqual(expected);
     for (const answer of expected) waiting.delete(Number(/^(\d): /.exec(answer)?.[1] ?? -1));
   }
 }
 
-const pick = (words: string): fc.Arbitrary<string> => fc.constantFrom(...words.split(" "));
+const pick = (argv: string): fc.Arbitrary<string> => fc.constantFrom(...argv.split(" "));
 const joined = (...parts: readonly fc.Arbitrary<string>[]): fc.Arbitrary<string> =>
   fc.tuple(...parts).map((all) => all.filter((one) => one !== "").join(" "));
-const some = (words: string): fc.Arbitrary<string[]> => fc.uniqueArray(pick(words), { minLength: 1, maxLength: 3 });
-const keys = (words: string): fc.Arbitrary<string> => some(words).map((all) => all.join(" "));
-const counted = (words: string): fc.Arbitrary<string> => some(words).map((all) => `${all.length} ${all.join(" ")}`);
+const some = (argv: string): fc.Arbitrary<string[]> => fc.uniqueArray(pick(argv), { minLength: 1, maxLength: 3 });
+const keys = (argv: string): fc.Arbitrary<string> => some(argv).map((all) => all.join(" "));
+const counted = (argv: string): fc.Arbitrary<string> => some(argv).map((all) => `${all.length} ${all.join(" ")}`);
 const count = fc.constantFrom("", "count 1", "count 2", "count 5");
 
 const LISTS = "l1 l2 l3";
