@@ -27,7 +27,7 @@ function newPackage() {
   return { build, write, compiled: join(root, "packages/client/dist/.tsbuildinfo") };
 }
 
-test("whoever compiles runs what he compiled, until the build has put that together", () => {
+test("in a checkout, freshly compiled code runs until the build has bundled it", () => {
   const { build, write, compiled } = newPackage();
   expect(build.folder()).toBe("dist");
   write(compiled, "");
@@ -41,7 +41,7 @@ test("whoever compiles runs what he compiled, until the build has put that toget
   expect(build.folder()).toBe("program");
 });
 
-test("an installed package, which has no records of the compiler, runs what the build put together", () => {
+test("an installed package, which has no compiler records, runs the bundle", () => {
   const { build, write } = newPackage();
   write(build.RECORD, "[1,2,3]");
   expect(build.folder()).toBe("program");

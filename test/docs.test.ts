@@ -61,7 +61,7 @@ test("every link leads to a file, and to a heading where it names one", () => {
   ).toEqual([]);
 });
 
-test("every page that code, a message or a setting names is there, and its chapter", () => {
+test("every page and section that code, a message or a setting refers to exists", () => {
   const named = files.flatMap((from) =>
     [...textOf(from).matchAll(/(?<![\w/.])docs\/[\w/.-]*\w(?:\.md, ([A-Z][\w ]+))?/g)].map(([words, chapter]) => {
       const page = words.replace(/, .*/, "");

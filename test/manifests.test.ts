@@ -9,7 +9,7 @@ interface Manifest extends Readonly<Record<string, unknown>> {
   readonly exports: Readonly<Record<string, string | Readonly<Record<string, string>>>>;
 }
 
-test("the package that is installed needs and offers what packages/server does", () => {
+test("the published package has the same dependencies and exports as packages/server", () => {
   const read = (path: string) => JSON.parse(readFileSync(here(path), "utf8")) as Manifest;
   const server = read("../packages/server/package.json");
   const installed = read("../package.json");

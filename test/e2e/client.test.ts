@@ -17,7 +17,7 @@ beforeAll(async () => {
 const numbered = (prefix: string, count: number): string[] =>
   Array.from({ length: count }, (_, at) => `${prefix}${at}`);
 
-test("strings, numbers and ends", async () => {
+test("strings, numbers and TTLs", async () => {
   await client.put("text", "schön");
   expect(await client.get("text")).toBe("schön");
   expect(await client.as(bytesCodec).get("text")).toEqual(new TextEncoder().encode("schön"));
@@ -43,7 +43,7 @@ test("compareAndSet, by many at once: each step is taken once", async () => {
   expect(await client.get("step")).toBe("50");
 });
 
-test("a scan gives each key once, and goes on where another has left off", async () => {
+test("a scan returns each key once, and can resume from another scan's cursor", async () => {
   const keys = numbered("scan*[x]:", 3_000);
   await client.putMany(keys.map((key) => [key, "v"]));
   await client.put("scanned", "not with this prefix");
@@ -84,7 +84,7 @@ test("messages reach a subscription wherever they are published", async () => {
   expect(value).toEqual({ channel: "weather", message: "rain" });
 });
 
-test("a stale read is never older than it says", async () => {
+test("a stale read is never older than it reports", async () => {
   const acknowledged: { readonly atMs: number; readonly count: number }[] = [];
   let stopped = false;
   const writing = (async () => {

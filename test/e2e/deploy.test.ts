@@ -58,7 +58,7 @@ const commandOfImage = [
   ...(JSON.parse(instruction("CMD")) as string[]),
 ];
 
-test("three machines, one by the systemd unit and two by the compose file, are a cluster", async () => {
+test("three machines form a cluster, one with the systemd unit and two with the compose file", async () => {
   const top = mkdtempSync(join(tmpdir(), "sherd-deploy-"));
   onTestFinished(() => rmSync(top, { recursive: true, force: true }));
   const names = ["a", "b", "c"];
@@ -111,7 +111,7 @@ test("three machines, one by the systemd unit and two by the compose file, are a
   for (const name of names) expect(existsSync(join(top, name, "var/lib/sherd", name, "identity.json"))).toBe(true);
 });
 
-test("the machine daemon of its unit is there for whoever has a node's certificate", async () => {
+test("the unit's machine daemon serves any client with a node's certificate", async () => {
   const top = mkdtempSync(join(tmpdir(), "sherd-deploy-"));
   onTestFinished(() => rmSync(top, { recursive: true, force: true }));
   const placed = (text: string): string => text.replaceAll(/\/(?:etc|var\/lib)\/sherd/g, (path) => join(top, path));

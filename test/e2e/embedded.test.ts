@@ -9,7 +9,7 @@ import { run } from "../harness/external-programs.ts";
 
 const here = (path: string): string => fileURLToPath(new URL(path, import.meta.url));
 
-test("the example counts its runs and ends by itself", async () => {
+test("the example counts its runs and exits by itself", async () => {
   const data = join(newDirectory(), "data");
   const ports = (await freePorts(5)).map(String);
   for (const count of [1, 2]) {

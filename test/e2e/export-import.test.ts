@@ -37,7 +37,7 @@ beforeEach(async () => {
   expect(await node.call(["FLUSHALL"])).toBe("OK");
 });
 
-test("the value and the TTL of a key are from one moment, whatever its length", async () => {
+test("the value and the TTL of a key are read atomically, whatever its length", async () => {
   const short = Array.from({ length: 30 }, (_, n) => `{k}${n}`);
   const lengths = new Map([...short.map((key) => [key, 10] as const), ["{k}long", 100_000]]);
   let writing = true;

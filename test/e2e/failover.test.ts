@@ -7,7 +7,7 @@ import { keysOfShards, Load } from "../harness/load.ts";
 test("kill -9 of each node under load: its shards take writes again in time, nothing is lost or stale", () =>
   failOver(3));
 
-test("SIGTERM hands leadership over first: no client is told of an error", async () => {
+test("SIGTERM transfers leadership first, so no client sees an error", async () => {
   const cluster = await TestCluster.start();
   const load = new Load(cluster);
   load.start();
@@ -26,7 +26,7 @@ test("SIGTERM hands leadership over first: no client is told of an error", async
   expect(Object.fromEntries(load.errors)).toEqual({});
 });
 
-test("a leader that stands still (SIGSTOP) is led around, and is no stale reader when it goes on", async () => {
+test("a leader paused by SIGSTOP is replaced, and serves no stale read when it resumes", async () => {
   const cluster = await TestCluster.start();
   const leaders = await cluster.leaders();
   const frozen = leaders.get(1) as string;

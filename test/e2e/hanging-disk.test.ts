@@ -27,7 +27,7 @@ async function startNode(): Promise<{ process: SherdProcess; cluster: TestCluste
   return { process, cluster, hang };
 }
 
-test("a node whose disk hangs says so and ends, although a thread of it is still writing", async () => {
+test("a node whose disk hangs reports that and exits, although one of its threads is still writing", async () => {
   const { process, cluster, hang } = await startNode();
   hang();
   expect(await process.exited).toEqual({ code: null, signal: "SIGKILL" });
@@ -35,7 +35,7 @@ test("a node whose disk hangs says so and ends, although a thread of it is still
   expect(cluster.log("node-1").trimEnd().split("\n").at(-1)).toContain('"code":"SHERD_DISK_HANGS"');
 });
 
-test("a second signal ends it at once, also when its disk hangs", async () => {
+test("a second signal stops the node at once, even if its disk hangs", async () => {
   const { process, hang } = await startNode();
   hang();
   await eventually("the node to notice", 60_000, () => process.output.includes("a log write is slow") || undefined);

@@ -139,7 +139,7 @@ test("on the cluster port a node speaks for the shards that it leads; all nodes 
   expect(await plain.value(["DBSIZE"])).toBe(0);
 });
 
-test("a walk goes on through other nodes when the leader of its shard is gone; a cluster that was emptied stays empty", async () => {
+test("a scan continues through other nodes when its shard's leader is lost; a flushed cluster stays empty", async () => {
   const cluster = await TestCluster.start({ shards: 1 });
   const nodes = await connect("respPort", cluster);
   const keys = Array.from({ length: 500 }, (_, n) => `{tag}${n}`);

@@ -17,7 +17,7 @@ function client(cluster: TestCluster, name: string): Redis {
   return redis;
 }
 
-test("WAIT counts the replicas that have it on disk: all, and one less when a node is gone", async () => {
+test("WAIT counts the replicas that have the write on disk: all, and one fewer when a node is down", async () => {
   const cluster = await start();
   const redis = client(cluster, "node-1");
   for (let n = 0; n < 20; n += 1) await redis.set(`key-${n}`, "value");
@@ -34,7 +34,7 @@ test("WAIT counts the replicas that have it on disk: all, and one less when a no
   expect(await waiting).toBe(2);
 });
 
-test("what operators ask of a node, with ioredis: MONITOR, CLIENT, CONFIG, SLOWLOG, LATENCY, DEBUG", async () => {
+test("operator commands work with ioredis: MONITOR, CLIENT, CONFIG, SLOWLOG, LATENCY, DEBUG", async () => {
   const cluster = await start("--enable-debug-command", "local");
   const redis = client(cluster, "node-1");
   const operator = client(cluster, "node-1");

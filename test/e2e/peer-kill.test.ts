@@ -57,7 +57,7 @@ async function startChild(port: number, boot: number, peer: NodeInfo): Promise<{
   return { child, port: message.port };
 }
 
-test("kill -9 of a process: its peer is told down, then gone, by the network alone", async () => {
+test("after kill -9 of a process, the network alone tells its peer that it is down, and then gone", async () => {
   const network = await bindNetwork({ host: HOST, port: 0, log: () => undefined });
   const here = info(HERE, network.port);
   let { child, port } = await startChild(0, 1, here);

@@ -129,7 +129,7 @@ test("a second process on the same directory is refused while the first serves",
   expect(await cluster.connect().call(bytes("a"), ["SET", "a", "1"])).toBe("OK");
 });
 
-test("damage in the middle of the log refuses the start, names file and offset; so does an emptied directory; the rest of the cluster is left alone", async () => {
+test("corruption in the middle of the WAL prevents the start and names file and offset; so does an emptied directory; other nodes are unaffected", async () => {
   const { cluster, load } = await stopped(3);
   const logDirectory = join(cluster.dataOf("node-2"), "log");
   const segment = readdirSync(logDirectory)
@@ -204,7 +204,7 @@ test("batches that the engine's WAL has lost in its middle are replayed from the
   }
 });
 
-test("a damaged row is never served: its replica stops, the node's others go on", async () => {
+test("a corrupt row is never served: its replica stops, and the node's other replicas continue", async () => {
   const cluster = await TestCluster.start();
   const [first, ...others] = keysOfShards(cluster.file, 1).map(({ key }) => key) as [string, ...string[]];
   const connections = cluster.connect();

@@ -43,7 +43,7 @@ test("nothing is lost when all nodes are killed under load, or stopped, and star
   });
 });
 
-test("one node alone keeps what it acknowledged", async () => {
+test("a single node keeps what it acknowledged", async () => {
   const cluster = await TestCluster.start({ nodes: 1 });
   const load = await killAllUnderLoad(cluster);
   await cluster.startAll();

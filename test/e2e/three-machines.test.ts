@@ -36,7 +36,7 @@ test("three machines started by hand, each with its own copy of a file that `she
   expect(got).toEqual({ code: 0, output: "hello" });
 });
 
-test("a node whose file would make another plan is not let in; shards that have begun go on without it", async () => {
+test("a node whose cluster file gives a different placement is rejected; bootstrapped shards continue without it", async () => {
   const cluster = await TestCluster.create();
   const other = join(cluster.directory, "other.json");
   writeFileSync(other, JSON.stringify({ ...cluster.file, shards: cluster.file.shards + 1 }));

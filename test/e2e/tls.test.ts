@@ -47,7 +47,7 @@ async function place(): Promise<Place> {
   return { cluster, authority, files, client, tls };
 }
 
-test("three nodes with certificates: load goes on while all certificates are replaced; strangers stay outside", async () => {
+test("three nodes serve load while all their certificates are replaced, and reject unauthenticated clients", async () => {
   const { cluster, authority, files, client, tls } = await place();
   await cluster.startAll();
   const load = new Load(cluster);
@@ -114,7 +114,7 @@ async function plainText(cluster: TestCluster): Promise<void> {
   );
 }
 
-test("a node whose certificate is of another authority is not let in, the others go on; with the right one it joins", async () => {
+test("a node with a certificate of another CA is rejected while the others continue; with the right one it joins", async () => {
   const { cluster, files } = await place();
   await cluster.startAll();
   await cluster.kill("node-3");
@@ -168,7 +168,7 @@ test("`sherd start` hands certificates on to its nodes", async () => {
   expect(await launcher.signal("SIGINT")).toEqual({ code: 0, signal: null });
 });
 
-test("a node that strangers could reach refuses to start, and says what to do; so does one whose certificate is no good", async () => {
+test("a node refuses to start and says what to do if it is exposed without authentication, or its certificate is invalid", async () => {
   const { cluster, authority } = await place();
   const common = ["node", "--cluster", cluster.clusterFile, "--name", "node-1", "--data", cluster.data];
   const refused = async (...args: string[]): Promise<string> => {

@@ -136,7 +136,7 @@ test(
   MANY_STARTS_MS,
 );
 
-test("a password that was made while a node was down is wanted there, too, also while it hears of nobody", async () => {
+test("a password that was set while a node was down is required there too, even while the node is isolated", async () => {
   const cluster = await TestCluster.start({ nodes: 3, shards: 3 });
   expect(await ask(await dial(cluster, "node-3"), "SET", "a", "x")).toBe('"OK"');
   await cluster.kill("node-3");
@@ -177,7 +177,7 @@ test("a password that was made while a node was down is wanted there, too, also 
   expect(await ask(stranger, "GET", "a")).toBe("x");
 });
 
-test("a user that is removed at one node is thrown out at all", async () => {
+test("a user that is deleted on one node is disconnected on all nodes", async () => {
   const cluster = await startWithUsers(3);
   const admin = await dial(cluster, "node-1", ADMIN);
   await ask(admin, "ACL", "SETUSER", "alice", "on", ">pw", "~app:*", "+@all", "-@admin");

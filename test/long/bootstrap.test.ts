@@ -44,7 +44,7 @@ test("of five new nodes four begin without the fifth, which joins them later, bu
   expect(others.filter((name) => !cluster.isRunning(name))).toEqual([]);
 }, 900_000);
 
-test("a cluster file that says that the cluster has begun founds nothing", async () => {
+test("a cluster file that marks the cluster as bootstrapped creates no new cluster", async () => {
   const cluster = await TestCluster.start({ shards: 1 });
   await cluster.killAll();
   for (const name of cluster.names) rmSync(cluster.dataOf(name), { recursive: true });

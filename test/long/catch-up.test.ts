@@ -7,7 +7,7 @@ import { eventually } from "../harness/wait.ts";
 
 const MIB = 1024 * 1024;
 
-test("a node away while the others compacted comes back by snapshot while writes go on", async () => {
+test("a node that was down while the others truncated their logs catches up by snapshot under load", async () => {
   const cluster = await TestCluster.start({ shards: 2 });
   const connections = cluster.connect();
   await cluster.kill("node-3");

@@ -161,7 +161,7 @@ describe.skipIf(redisVersion() === undefined)("with Redis", () => {
   const copyThrough = async (from: number, to: number, interference: Interference): Promise<string> =>
     succeeds("copy", "--from", at(await proxyTo(from, interference)), "--to", at(to));
 
-  test("a list that is rotated between all pages arrives as it was at one moment", async () => {
+  test("a list that is rotated between all pages is exported in one consistent state", async () => {
     const [from, to] = [await startRedis(), await startRedis()];
     await lua(from.connection, FILL_LIST);
     await copyThrough(from.port, to.port, {

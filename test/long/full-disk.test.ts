@@ -27,7 +27,7 @@ function mountTmpfs(sizeBytes: number): { path: string } | { reason: string } {
   return { path };
 }
 
-test("a nearly full disk refuses what adds data, takes deletes, and serves again when there is room", async (context) => {
+test("a node with a nearly full disk refuses writes that add data, accepts deletes, and recovers when space is freed", async (context) => {
   // The disk has space for the reserve and a few WAL segments.
   const disk = mountTmpfs(DISK_RESERVE_BYTES + 6 * LOG_SEGMENT_BYTES);
   if ("reason" in disk) {

@@ -162,7 +162,7 @@ test("a cluster over three machines serves while daemons, nodes and a whole mach
   await end();
 }, 600_000);
 
-test("a fourth machine joins, one that is lost for ever is replaced, and one goes, while clients go on", async () => {
+test("under load, a fourth machine joins, a lost one is replaced, and one is removed", async () => {
   const machines = await Machines.start(4);
   const { load, file, create, end } = await loaded(machines);
   const [first] = file.nodes as [ClusterFileNode];

@@ -15,7 +15,7 @@ const TEST_MS_MAX = 1_800_000;
 const PAUSE_MS = 20;
 
 test(
-  "a node whose disk was lost is back under its name with one command, while clients go on",
+  "under load, one command brings a node with a lost disk back under its name",
   async () => {
     const cluster = await TestCluster.start({ shards: 3 });
     const load = new Load(cluster, 1, PAUSE_MS);
@@ -51,7 +51,7 @@ test(
 );
 
 test(
-  "a drained node has no data until it is given some again, and one that is gone for long is given up by itself",
+  "a drained node has no data until it is assigned replicas again, and a long-dead node is replaced automatically",
   async () => {
     const cluster = await TestCluster.start({ nodes: 4, replicas: REPLICAS, shards: 3 });
     const load = new Load(cluster, 1, PAUSE_MS);
@@ -90,7 +90,7 @@ test(
 );
 
 test(
-  "three nodes become five and three again while whoever leads the map is killed every few seconds",
+  "three nodes grow to five and shrink to three while the meta group's leader is killed every few seconds",
   async () => {
     const cluster = await TestCluster.start({ shards: 2 });
     const { nodes } = await TestCluster.plan({ nodes: 2 });
@@ -123,7 +123,7 @@ test(
 );
 
 test(
-  "all first nodes make room for new ones while clients go on, and the data is whole",
+  "under load, all original nodes are replaced by new ones without data loss",
   async () => {
     const cluster = await TestCluster.start({ shards: 3 });
     const first = cluster.names;

@@ -23,7 +23,7 @@ function damage(store: string, value: Buffer): number {
   }).length;
 }
 
-test("rows damaged on one node's disk come back from the others without a person, while clients go on", async () => {
+test("under load, corrupt rows on one node's disk are rebuilt automatically from the other nodes", async () => {
   const cluster = await TestCluster.start({ shards: SHARDS });
   const load = new Load(cluster);
   // The load uses the first four keys of each shard.

@@ -88,7 +88,7 @@ const RELEASES = [
 const LIMIT = { timeout: 1_200_000 };
 
 test.for(RELEASES)(
-  "a cluster of $release is upgraded under load, goes back, loses a node, and is finished",
+  "a cluster of $release is upgraded under load, rolls back, loses a node, and finishes the upgrade",
   LIMIT,
   async ({ release, tooOld }, { skip }) => {
     if (!(await historyHasRelease())) skip("not run: this clone has no history");

@@ -11,12 +11,12 @@ const version = redisVersion();
 if (version === undefined) console.warn("SKIPPED: waiting clients compared with Redis'; no redis-server 7 here");
 
 const CLIENTS = 6;
-/** What is written and taken in a step is answered within this time, and all steps within a second: then nobody asks again meanwhile. */
+/** The time in which a step's commands are answered. All steps fit into one second, so no request is renewed. */
 const STEP_MS = 60;
 const STEPS_MAX = 14;
 const SEQUENCES = Number(process.env["SEQUENCES"] ?? 20);
 
-/** A client sends a command that waits; or the writer sends commands one behind the other, as a transaction, or in a script. */
+/** A client sends a blocking command, or the writer sends commands as a pipeline, a transaction or a script. */
 type Step =
   | { readonly client: number; readonly line: string }
   | { readonly writes: readonly string[]; readonly as: "pipeline" | "exec" | "script" };
@@ -25,7 +25,7 @@ const BEGIN = ["flushall", "xgroup create s1 g $ mkstream", "xgroup create s2 g 
 
 const argvOf = (line: string): string[] => line.split(" ");
 
-/** The commands that the writer sends; `ID`: the next id of an entry. */
+/** The commands that the writer sends. `ID` is replaced by the next stream entry id. */
 function sent({ writes, as }: Extract<Step, { writes: unknown }>, nextId: () => string): string[][] {
   const lines = writes.map((line) => argvOf(line.replace("ID", nextId)));
   if (as === "pipeline") return lines;
@@ -34,7 +34,7 @@ function sent({ writes, as }: Extract<Step, { writes: unknown }>, nextId: () => 
   return [["eval", calls.join("\n"), "0"]];
 }
 
-/** Who was answered in a step, and what. */
+/** The clients that got a reply in a step, and their replies. */
 type Answers = readonly string[];
 
 interface Side {
@@ -79,7 +79,7 @@ class Theirs implements Side {
     return [...answers, ...(await this.#settled())];
   }
 
-  /** All who are not blocked are answered. */
+  /** Waits until every client that is not blocked has its reply. */
   async #settled(): Promise<Answers> {
     for (;;) {
       const info = await this.#redis.asker.ask(["info", "clients"]);
@@ -94,9 +94,9 @@ class Theirs implements Side {
 }
 
 class Ours implements Side {
-  /** With this seed no node stalls: who waits longest is judged by their clocks. */
+  /** With this seed no node stalls. That matters because the nodes' clocks decide which client has blocked longest. */
   readonly #scenario: Scenario = new Scenario(8n);
-  /** Consumers of a group take theirs together, so their order is kept at one node alone. */
+  /** The consumers of a group read concurrently, so their order is guaranteed only on a single node. */
   readonly #nodes: number;
   #writer: ClientConnection | undefined;
   #clients: ClientConnection[] = [];
@@ -151,7 +151,7 @@ class Ours implements Side {
 
   async end(): Promise<void> {
     for (const client of this.#clients) client.close();
-    // The leader has forgotten them.
+    // The leader drops the requests of closed clients within this time.
     this.#scenario.runFor(4_000);
   }
 }
@@ -197,14 +197,14 @@ const side = pick("left right");
 
 interface Kind {
   readonly nodes: number;
-  /** So many writes may stand one behind the other: what comes next stands before an element that its client has not taken yet. */
+  /** The maximum number of pipelined writes. A later write can run before a woken client has popped its element. */
   readonly pipelined: number;
   readonly waits: fc.Arbitrary<string>;
   readonly writes: fc.Arbitrary<string>;
   readonly examples?: readonly (readonly Step[])[];
 }
 
-/** In which order does a transaction fill keys that it has removed before? */
+/** Checks the order in which a transaction fills keys that it has deleted before. */
 const REMOVED_BEFORE: readonly Step[] = [
   { client: 0, line: "blpop l3 l1 0" },
   { client: 1, line: "blpop l1 l3 0" },
@@ -219,7 +219,7 @@ const KINDS: Readonly<Record<string, Kind>> = {
     pipelined: 1,
     waits: fc.oneof(
       joined(pick("blpop brpop"), keys(LISTS), fc.constant("0")),
-      // Redis serves who waits for the second list when all were moved, and we with the first one: so they come behind each other.
+      // Redis serves the destination's clients after all moves, and sherd after the first, so each source has its own.
       pick(LISTS).chain((key) => joined(fc.constant(`blmove ${key} to-${key}`), side, fc.constant("right 0"))),
       joined(fc.constant("blpop"), keys("to-l1 to-l2"), fc.constant("0")),
       joined(fc.constant("blmpop 0"), counted(LISTS), side, count),

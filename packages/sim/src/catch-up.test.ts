@@ -6,7 +6,7 @@ import { Scenario } from "./testing/scenario.ts";
 const isReady = ({ node }: SimHost): boolean => node?.status().ready === true;
 const problems = ({ node }: SimHost): string[] => node?.status().problems.map(({ kind }) => kind) ?? [];
 
-/** Writes, one after the other, until `enough`; returns how many. */
+/** Sends writes one at a time until `enough` returns true. Returns their number. */
 function write(scenario: Scenario, to: SimHost, enough: () => boolean): number {
   let written = 0;
   while (!enough()) {
@@ -30,7 +30,7 @@ test("a restarted node is ready only when it has what the others had at its retu
 
   late.start();
   let sawCatchingUp = false;
-  // Under load, a follower never has all that its leader has.
+  // Under load, a follower always lags its leader a little.
   write(scenario, leader, () => {
     const applied = late.node?.replicaOf(scenario.group)?.applied ?? 0;
     sawCatchingUp ||= problems(late).includes("catching-up");
@@ -53,7 +53,7 @@ test("a partitioned node is ready when it has caught up, not as soon as it is re
   scenario.isolate(cutOff);
   scenario.waitUntil("it notices", () => !isReady(cutOff));
   scenario.waitUntil("it says why", () => problems(cutOff).join() === "no-leader,node-unreachable");
-  // A connection that outlasts the cut brings what was said before it, first.
+  // A connection that survived the partition would first deliver the messages from before it.
   const { nodes } = (cutOff.node as Node).map;
   scenario.waitUntil(
     "no connection is left",

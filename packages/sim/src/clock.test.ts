@@ -37,7 +37,7 @@ test("a node that wakes up with a wrong clock among two that are right stays a f
   before.process?.crash("power");
   scenario.waitUntil("another leads", () => scenario.leaders().length === 1 && scenario.leader() !== before);
   before.start();
-  // Two nodes alone cannot say which one is wrong, so it may lead until the third is back.
+  // Two nodes cannot tell whose clock is wrong, so the node may lead until the third is back.
   scenario.waitUntil("a right one leads", () => scenario.leaders().length === 1 && scenario.leader() !== wrong);
   scenario.runFor(5_000);
   expect(scenario.leader()).not.toBe(wrong);

@@ -8,15 +8,15 @@ import { Scenario } from "./testing/scenario.ts";
 
 const KEYS = Array.from({ length: 20 }, (_, at) => `k${at}`);
 
-/** With a cluster whose upgrade is not finished. */
+/** A cluster whose upgrade is not finished, so that it rebuilds no replica. */
 const beforeUpgrade = (seed: bigint): Scenario => new Scenario(seed, undefined, {}, 0, FIRST_MARKS);
 
-/** Each key is written twice, so that an older value lies under the newest. */
+/** Writes each key twice, so that the engine also holds an older value. */
 function writeKeysTwice(scenario: Scenario): void {
   for (const round of [1, 2]) {
     const writes = KEYS.map((key) => scenario.send(scenario.leader(), "set", key));
     scenario.waitUntil(`round ${round} is written`, () => writes.every(({ outcome }) => outcome === "done"));
-    // A flush takes the rows to the engine.
+    // A flush writes the rows to the engine.
     scenario.runFor(FLUSH_AGE_MS + 1_000);
   }
 }
@@ -33,7 +33,7 @@ function corrupt(scenario: Scenario, host: SimHost): void {
   scenario.waitUntil("it is noticed", () => replicaAt(scenario, host)?.corruption !== undefined);
 }
 
-/** Writes and reads through every node, and what was seen fits together. */
+/** Writes and reads through every node, and checks that the histories are linearizable. */
 function servesEverywhere(scenario: Scenario): void {
   for (const host of scenario.cluster.hosts) {
     for (const key of KEYS.slice(0, 3)) {
@@ -113,7 +113,7 @@ test("a corrupt replica is rebuilt under a new id while clients continue, whiche
   }
   scenario.waitUntil("it votes and serves", isNew);
   servesEverywhere(scenario);
-  // Its rows alone are enough, and nobody knows the old id any more.
+  // The rebuilt replica has all rows, and its old id has been removed.
   const [other] = scenario.others(corrupted) as [SimHost];
   other.process?.crash("power");
   scenario.waitUntil("one leads", () => scenario.leaders().length === 1);
@@ -134,7 +134,7 @@ test("a node is not ready until its rebuilt replica votes, so a rolling restart 
     const voters = replicaAt(scenario, scenario.leaders()[0] ?? corrupted)?.stateMachine.applied.confState.voters ?? [];
     const replica = replicaAt(scenario, corrupted);
     if (voters.length < 3 && replica?.corruption === undefined) {
-      // The map that plans the new one may not have come yet.
+      // The map that assigns the new replica may not have arrived yet.
       const knows = corrupted.node?.map.shards[0]?.replicas.some(
         ({ node, replica: id }) => node === corrupted.info.id && id !== old,
       );
@@ -181,7 +181,7 @@ test("a corrupt replica of the meta group is rebuilt, whichever node leads the g
   expect(scenario.cluster.hosts.filter(leads)).toHaveLength(1);
 });
 
-/** A compaction leaves out what it cannot read while the replica still serves: older versions of rows come to light. */
+/** A compaction drops unreadable blocks while the replica still serves, which exposes older versions of rows. */
 const resumesEarly: Sabotage = {
   engine: (engine) => {
     const watch = engine.watch.bind(engine);

@@ -7,11 +7,11 @@ import { Scenario } from "./testing/scenario.ts";
 const KEYS = Array.from({ length: 30 }, (_, at) => `k${at}`);
 const ROUNDS = 20;
 
-/** How many keys each node has, by its own state: its replica is up to date. */
+/** The number of keys in each node's own replica, which must be up to date. */
 const keysOf = (scenario: Scenario): (number | undefined)[] =>
   scenario.cluster.hosts.map(({ node }) => node?.replicaOf(scenario.group)?.stateMachine.keyspace.keys);
 
-/** The checkers compare the rows that every end of a process leaves with what the entries make. */
+/** After each crash, the checkers compare the stored rows with the result of replaying the log. */
 test.each([11n, 12n, 13n])(
   "a shard is emptied again and again while its nodes lose power: what they find is of one generation (seed %d)",
   (seed) => {

@@ -6,7 +6,7 @@ import { Scenario } from "./testing/scenario.ts";
 
 const SLOT_OF_K = slot(7629);
 
-/** A command on the key `k`, given to a node; the reply as it is, once it is there. */
+/** Sends a command on the key `k` to a node. The result holds the raw reply once it has arrived. */
 function ask(to: SimHost, name: "set" | "get" | "del" | "incr"): { reply: Reply | undefined } {
   const answer: { reply: Reply | undefined } = { reply: undefined };
   const args = (name === "set" ? ["k", "v"] : ["k"]).map(latin1Bytes);
@@ -28,7 +28,7 @@ test("a leader whose disk is nearly full refuses a forwarded write at once, keep
   const before = ask(other, "set");
   scenario.waitUntil("it is written", () => before.reply !== undefined);
   expect(before.reply).toEqual(OK);
-  // All disks: nobody would be better off as the leader.
+  // All disks are affected, so no other node would be a better leader.
   for (const host of scenario.cluster.hosts) if (host.node !== undefined) host.node.diskFull = true;
   const answers = [ask(other, "set"), ask(other, "del"), ask(other, "set")];
   scenario.runFor(100);
@@ -65,7 +65,7 @@ test("a leader that does not know a forwarded command says so at once; the sessi
     links: (links) => ({
       send(to: NodeId, message: Uint8Array) {
         const view = new DataView(message.buffer, message.byteOffset);
-        // Not the one that opens the session.
+        // The message that opens the session stays unchanged.
         if (rewrite && message[0] === FORWARD && view.getUint16(OPCODE_AT, true) < 0xff00) {
           view.setUint16(OPCODE_AT, UNKNOWN_OPCODE, true);
         }

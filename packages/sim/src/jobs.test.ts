@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { type Job, type Outcome, runJobs } from "./jobs.ts";
 
-/** Answers with its process id in place of a trace; ends at seed 13, as one that crashes does. */
+/** A worker that returns its process id instead of a trace, and exits at seed 13 as if it had crashed. */
 const PROGRAM = `
 process.on("message", ({ seed }) => {
   if (seed === "13") process.exit(3);

@@ -9,7 +9,7 @@ import { call, judge } from "./workload/index.ts";
 
 const LAST_SLOT = slot(16_383);
 
-/** A cluster in which leaderships move and nodes lose power while something goes on. */
+/** A cluster in which leaders change and nodes lose power during the test. */
 class Troubled extends Scenario {
   readonly random = this.world.random.stream("trouble");
 
@@ -25,7 +25,7 @@ class Troubled extends Scenario {
     });
   }
 
-  /** Sometimes. */
+  /** Injects a fault with some probability. */
   trouble(): void {
     const to = this.some();
     const leader = this.leaders()[0];
@@ -52,7 +52,7 @@ class Troubled extends Scenario {
 
 const KEYS = ["a", "b", "c", "{a}d"];
 
-/** FLUSHALL, of one key: a write of nothing. */
+/** For the history of one key, FLUSHALL is a write of a missing value. */
 function flushed(histories: Histories, key: string): Operation {
   const operation = histories.begin("test", key, { kind: "set", keys: [key] });
   return Object.assign(operation, { value: null });
@@ -63,7 +63,7 @@ test.each([2n, 3n, 5n])(
   (seed) => {
     const scenario = new Troubled(seed);
     const { random, world } = scenario;
-    // An answer that is lost makes its node ask again, after others' writes were answered.
+    // A lost reply makes its node retry, after other clients' writes were acknowledged.
     const { network } = scenario.cluster;
     network.options = { ...network.options, lossProbability: 0.05 };
     const histories = new Histories(
@@ -108,7 +108,7 @@ test.each([2n, 3n, 5n])(
 );
 
 test.each([1n, 2n, 3n, 4n])(
-  "walks over the keys see every key that stays, while leaders change and lose power; they end (seed %d)",
+  "scans terminate and return every stable key while leaders change and lose power (seed %d)",
   (seed) => {
     const scenario = new Troubled(seed);
     const { random } = scenario;
@@ -128,7 +128,7 @@ test.each([1n, 2n, 3n, 4n])(
       const keysMax = 1 + random.below(40);
       const request = { place: from.place, toSlot: LAST_SLOT, keysMax, pattern: undefined };
       scenario.ask(KEY_PAGE, from.slot, encodeKeyPageRequest(request), (reply) => {
-        // A client has one SCAN under way; one whose node lost power is sent again elsewhere.
+        // Each client has one SCAN in flight. If its node loses power, the SCAN is sent to another node.
         if (attempt !== attempts.length) return;
         if (reply.type === "error") {
           scenario.world.after(50, read);
@@ -148,7 +148,7 @@ test.each([1n, 2n, 3n, 4n])(
       });
     };
     read();
-    // How far walks come in a number of rounds depends on how many requests the trouble loses: two have to end within it.
+    // The progress of a scan depends on how many requests the faults lose. At least two scans must complete.
     let rounds = 0;
     for (; rounds < 200 || walks < 2; rounds += 1) {
       expect(rounds, "rounds in which walks were to end").toBeLessThan(2_000);

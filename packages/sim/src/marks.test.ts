@@ -5,7 +5,7 @@ import { expect, test } from "vitest";
 
 const core = fileURLToPath(new URL("../../server/src/core", import.meta.url));
 
-/** Names in the calls of `mark` in core's sources: both of a choice between two. */
+/** The names in the calls of `mark` in core's sources, including both branches of a conditional. */
 function placed(): string[] {
   const files = readdirSync(core, { recursive: true, encoding: "utf8" });
   return files

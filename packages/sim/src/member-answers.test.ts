@@ -32,7 +32,7 @@ interface Case {
   readonly isSo: (map: ClusterMap) => boolean;
 }
 
-/** The second would have nothing to do, or be refused, if the first had not been said. */
+/** Without the first request, the second would have no effect or be refused. */
 const CASES: readonly Case[] = [
   {
     what: "nodes that are gone are not given up after all",

@@ -13,11 +13,11 @@ import { expect, test } from "vitest";
 import { replaceMethods, type Sabotage, type SimHost } from "./node/index.ts";
 import { Scenario } from "./testing/scenario.ts";
 
-/** Of `core/replication/messages`. */
+/** A message tag of `core/replication/messages`. */
 const RAFT_MESSAGE = 1;
 const CERTIFIED = { certified: true, tokenHash: undefined, nowMs: 0 };
 
-/** The operator's word, at a node that runs. */
+/** Sends an operator's request to a running node. */
 function say(scenario: Scenario, at: SimHost, make: ChangeMembers): void {
   let answer: unknown;
   at.process?.run(() => at.node?.changeMembers(make, (reply) => (answer = reply)));
@@ -68,7 +68,7 @@ test("a node whose disk is lost is replaced by a new one under its name, with al
   join(scenario, spare, lost.name);
   scenario.waitUntil("three whole replicas", () => isFullyReplicated([first, spare, third], 3));
   scenario.waitUntil("the old one is forgotten", () => String(namesAt(first)) === "n1,n2,n3");
-  // The new one and one of the old are a majority.
+  // The new node and one old node form a quorum.
   first.process?.crash("power");
   const reads = written.map(({ keys: [key] }) => scenario.send(spare, "get", key as string));
   scenario.waitUntil("answers", () => reads.every(({ outcome }) => outcome === "done"));
@@ -127,7 +127,7 @@ test("the cluster id changes with the membership, and a node that was down meanw
   expect(idAt(first)).not.toBe(before);
   const versionAt = ({ node }: SimHost): number | undefined => node?.map.version;
   scenario.waitUntil("all know it", () => [second, spare].every((host) => versionAt(host) === versionAt(first)));
-  // Of those that it knows nobody is there; the one that is there is known by no plan.
+  // All nodes that it knows are down, and the running node is in none of its maps.
   first.process?.crash("power");
   second.process?.crash("power");
   away.start();
@@ -195,7 +195,7 @@ test("all initial hosts are replaced, and do not bootstrap a second cluster when
   const { hosts: first, spares: later, network } = scenario.cluster;
   const addresses = first.map(({ info: { addresses } }) => `${addresses.host}:${addresses.peerPort}`);
   const beside = first.map(() => ({ changed: false }));
-  // One of them dies before anything changes, and hears of nothing.
+  // One node dies before the changes, and learns of none of them.
   const dead = first[2] as SimHost;
   for (const [at, host] of first.entries()) {
     host.seeds = addresses.filter((address) => address !== addresses[at]);
@@ -230,7 +230,7 @@ test("all initial hosts are replaced, and do not bootstrap a second cluster when
   };
   beginAnew();
   for (const { disk } of first) expect(disk.paths()).not.toContain("bootstrapped");
-  // If they forget it they are a second cluster under the first one's ids, which the checkers find.
+  // If the nodes forgot that, they would form a second cluster with the same ids, which the checkers detect.
   for (const host of beside) host.changed = false;
   expect(beginAnew).toThrow("at most one leader per term");
 });

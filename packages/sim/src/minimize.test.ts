@@ -23,7 +23,7 @@ test("a failing run is reduced to the necessary faults, and the printed command 
   expect(failed.violation?.invariant).toBe("durable WAL writes survive a restart");
   const said: string[] = [];
   const least = minimize(job, failed, (line) => said.push(line));
-  // Without any fault nothing ends, so nothing can be found missing; one end is enough.
+  // Without a fault no process crashes, so no loss can be detected. One crash is enough.
   expect(least.job.onlyFaults).toHaveLength(1);
   const again = runSeed(optionsOf(least.job));
   expect(again.hash).toBe(least.result.hash);

@@ -3,13 +3,13 @@ import type { Sabotage, SimHost } from "./node/index.ts";
 import { replaceMethods } from "./node/index.ts";
 import { Scenario } from "./testing/scenario.ts";
 
-/** Of `core/replication/messages`. */
+/** The tag of Raft messages in `core/replication/messages`. */
 const RAFT_MESSAGE = 1;
-/** By then a group in which nothing happens rests. */
-const REST_MS = 8_000;
+/** An idle group is quiescent after this time. */
+const QUIESCE_MS = 8_000;
 
-/** A cluster in which nothing has happened for a while. */
-class QuietScenario extends Scenario {
+/** A cluster that has been idle for a while. */
+class IdleScenario extends Scenario {
   readonly #sent: { count: number };
 
   constructor(seed: bigint, sabotage: Sabotage = {}) {
@@ -25,10 +25,10 @@ class QuietScenario extends Scenario {
         }),
     });
     this.#sent = sent;
-    this.runFor(REST_MS);
+    this.runFor(QUIESCE_MS);
   }
 
-  /** Raft messages between nodes. */
+  /** Runs for `ms`, and returns the number of Raft messages between nodes. */
   messagesIn(ms: number): number {
     const before = this.#sent.count;
     this.runFor(ms);
@@ -43,13 +43,13 @@ class QuietScenario extends Scenario {
 }
 
 test("an idle group sends nothing, serves at once, and becomes quiescent again", () => {
-  const scenario = new QuietScenario(1n);
+  const scenario = new IdleScenario(1n);
   const leader = scenario.leader();
   expect(scenario.messagesIn(30_000)).toBe(0);
   const atMs = scenario.world.nowMs;
   scenario.write(leader);
   expect(scenario.world.nowMs - atMs).toBeLessThan(50);
-  scenario.runFor(REST_MS);
+  scenario.runFor(QUIESCE_MS);
   expect(scenario.messagesIn(30_000)).toBe(0);
   expect(scenario.leader()).toBe(leader);
 });
@@ -62,8 +62,8 @@ const losses: Readonly<Record<string, (scenario: Scenario, leader: SimHost) => v
 };
 
 for (const [what, lose] of Object.entries(losses)) {
-  test(`another replica leads when the leader of a group that rests ${what}`, () => {
-    const scenario = new QuietScenario(2n);
+  test(`another replica leads when the leader of a quiescent group ${what}`, () => {
+    const scenario = new IdleScenario(2n);
     const leader = scenario.leader();
     const atMs = scenario.world.nowMs;
     lose(scenario, leader);
@@ -74,7 +74,7 @@ for (const [what, lose] of Object.entries(losses)) {
 }
 
 test("a restarted or partitioned follower catches up without disturbing the leader", () => {
-  const scenario = new QuietScenario(3n);
+  const scenario = new IdleScenario(3n);
   const leader = scenario.leader();
   const [first, second] = scenario.others(leader) as [SimHost, SimHost];
   const term = leader.node?.replicaOf(scenario.group)?.term;
@@ -86,13 +86,13 @@ test("a restarted or partitioned follower catches up without disturbing the lead
   scenario.cluster.network.heal();
   const applied = (host: SimHost): number | undefined => host.node?.replicaOf(scenario.group)?.applied;
   scenario.waitUntil("all have it", () => [first, second].every((host) => applied(host) === applied(leader)));
-  scenario.runFor(REST_MS);
+  scenario.runFor(QUIESCE_MS);
   expect(scenario.messagesIn(10_000)).toBe(0);
   expect(leader.node?.replicaOf(scenario.group)).toMatchObject({ leads: true, term });
 });
 
 test("detects replicas that stay quiescent when their leader is unreachable", () => {
-  const scenario = new QuietScenario(2n, {
+  const scenario = new IdleScenario(2n, {
     raft: (core) => replaceMethods(core, { tick: (group) => core.tick(group, 40) }),
   });
   scenario.leader().process?.pause();

@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { runSeed } from "./run.ts";
 
 const small = { steps: 300, nodes: 3, shards: 2 };
-/** A history that the checker gives up shows nothing. */
+/** A history that the checker cannot decide proves nothing. */
 const SOUND = { violation: undefined, undecided: 0 };
 
 test("the same seed produces the same trace, and another seed a different one", {

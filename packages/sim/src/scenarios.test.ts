@@ -8,7 +8,7 @@ test("a leader that lost several batches to another leader accepts writes when i
   scenario.isolate(old);
   const lost = [1, 2, 3].map(() => {
     const operation = scenario.send(old, "set", "k", true);
-    // A pass for each, so that each is an entry of its own.
+    // Each write gets its own iteration, and therefore its own entry.
     scenario.runFor(3);
     return operation;
   });
@@ -23,7 +23,7 @@ test("a leader that lost several batches to another leader accepts writes when i
   const write = scenario.send(old, "set", "k");
   scenario.waitUntil("the write is answered", () => write.outcome !== "open");
   expect(write.outcome).toBe("done");
-  // Replaced by the other's entries: MOVED is true, they certainly had no effect.
+  // The new leader's entries have replaced these writes, so they had no effect and MOVED is correct.
   scenario.waitUntil("the lost ones are answered", () => lost.every(({ outcome }) => outcome !== "open"));
   const read = scenario.send(old, "get", "k");
   scenario.waitUntil("the read is answered", () => read.outcome !== "open");
@@ -118,7 +118,7 @@ test("slow disks on all nodes do not make leaderships rotate, and most writes ge
   const outcomes = [6n, 7n, 8n].flatMap((seed) => {
     const scenario = new Scenario(seed);
     const { hosts } = scenario.cluster;
-    // A write of the log takes up to 800 ms; over one of 500 ms a node lets others lead.
+    // A WAL write takes up to 800 ms. After one of more than 500 ms, a node transfers its leaderships.
     for (const { disk } of hosts) disk.slowFactor = 800;
     return Array.from({ length: 12 }, (_, at) => {
       const write = scenario.send(hosts[at % hosts.length]!, "set", `k${at}`);

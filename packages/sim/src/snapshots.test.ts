@@ -10,7 +10,7 @@ const KIB = 1024;
 const SHARDS = 8;
 const QUIET = { lossProbability: 0, reorderProbability: 0, duplicateProbability: 0, lateProbability: 0 };
 
-/** Three nodes whose log holds little, and whose engine takes its time. */
+/** Three nodes with a small WAL and a slow engine. */
 function slowCluster(world: World, shards: number = SHARDS, sabotage?: Sabotage): Cluster {
   const cluster = new Cluster(world, {
     nodes: 3,
@@ -50,7 +50,7 @@ test("a node that lacks all its shards is sent one snapshot for each, though it 
       world.run(world.nowMs + 5);
     }
     behind.start();
-    // While the snapshots are on their way, much more is written than the log keeps for a replica that is only slow.
+    // While the snapshots are in flight, much more is written than the WAL retains for a slow replica.
     for (let at = 0; at < 800; at += 1) {
       write(first, `k${at}`);
       world.run(world.nowMs + 5);
@@ -67,7 +67,7 @@ test("a node that lacks all its shards is sent one snapshot for each, though it 
   }
 });
 
-/** What breaks while a snapshot is on its way. */
+/** The faults that hit a snapshot in flight. */
 const BREAKS: readonly [string, (cluster: Cluster, from: SimHost, to: SimHost) => void][] = [
   ["the connection", ({ network }, from, to) => void network.cut(from.info.id, to.info.id)],
   [
@@ -79,37 +79,34 @@ const BREAKS: readonly [string, (cluster: Cluster, from: SimHost, to: SimHost) =
   ],
 ];
 
-test.each(BREAKS)(
-  "when %s breaks the rest of the snapshot follows, and its rows are those of one moment",
-  (_, breaks) => {
-    const world = new World(4n);
-    const cluster = slowCluster(world, 1);
-    const group = groupId(1);
-    const leaderOf = (): SimHost => cluster.hosts.find(({ node }) => node?.replicaOf(group)?.leads === true) as SimHost;
-    const behind = cluster.hosts.find((host) => host !== leaderOf()) as SimHost;
-    const applied = () => cluster.hosts.map(({ node }) => node?.replicaOf(group)?.applied);
-    const writeTo = (keys: number): void => {
-      for (let at = 0; at < keys; at += 1) {
-        write(leaderOf(), `k${at}`);
-        world.run(world.nowMs + 5);
-      }
-    };
-    behind.process?.crash("process");
-    world.run(world.nowMs + 3_000);
-    writeTo(400);
-    behind.start();
-    world.run(world.nowMs + 30_000, () => world.coverage.of("log: sending a snapshot") === 1);
-    for (let times = 1; times <= 3; times += 1) {
-      // So few that the log still has them when the snapshot is there.
-      writeTo(5);
-      world.run(world.nowMs + 300);
-      breaks(cluster, leaderOf(), behind);
-      world.run(world.nowMs + 30_000, () => world.coverage.of("log: a snapshot goes on") === times);
+test.each(BREAKS)("when %s fails, the snapshot resumes and its rows are consistent", (_, breaks) => {
+  const world = new World(4n);
+  const cluster = slowCluster(world, 1);
+  const group = groupId(1);
+  const leaderOf = (): SimHost => cluster.hosts.find(({ node }) => node?.replicaOf(group)?.leads === true) as SimHost;
+  const behind = cluster.hosts.find((host) => host !== leaderOf()) as SimHost;
+  const applied = () => cluster.hosts.map(({ node }) => node?.replicaOf(group)?.applied);
+  const writeTo = (keys: number): void => {
+    for (let at = 0; at < keys; at += 1) {
+      write(leaderOf(), `k${at}`);
+      world.run(world.nowMs + 5);
     }
-    const hasCaughtUp = (): boolean => new Set(applied()).size === 1 && applied()[0] !== undefined;
-    world.run(world.nowMs + 60_000, hasCaughtUp);
-    expect([hasCaughtUp(), world.coverage.of("log: sending a snapshot")]).toEqual([true, 1]);
-    expect(world.coverage.of("log: a snapshot goes on")).toBe(3);
-    expect(world.coverage.of("log: snapshot installed")).toBe(1);
-  },
-);
+  };
+  behind.process?.crash("process");
+  world.run(world.nowMs + 3_000);
+  writeTo(400);
+  behind.start();
+  world.run(world.nowMs + 30_000, () => world.coverage.of("log: sending a snapshot") === 1);
+  for (let times = 1; times <= 3; times += 1) {
+    // The writes are so few that the WAL still has them when the snapshot arrives.
+    writeTo(5);
+    world.run(world.nowMs + 300);
+    breaks(cluster, leaderOf(), behind);
+    world.run(world.nowMs + 30_000, () => world.coverage.of("log: a snapshot goes on") === times);
+  }
+  const hasCaughtUp = (): boolean => new Set(applied()).size === 1 && applied()[0] !== undefined;
+  world.run(world.nowMs + 60_000, hasCaughtUp);
+  expect([hasCaughtUp(), world.coverage.of("log: sending a snapshot")]).toEqual([true, 1]);
+  expect(world.coverage.of("log: a snapshot goes on")).toBe(3);
+  expect(world.coverage.of("log: snapshot installed")).toBe(1);
+});

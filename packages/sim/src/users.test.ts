@@ -10,7 +10,7 @@ interface Change {
   reply: Reply | undefined;
 }
 
-/** A new user, asked for at a node. */
+/** Asks a node to create a user. */
 function add(to: SimHost, name: string): Change {
   const change: Change = { name, reply: undefined };
   const make = (users: readonly UserInfo[]): readonly UserInfo[] => [
@@ -40,7 +40,7 @@ test("a new user is known at its node when the reply arrives, and at all other n
     expect(usersOf(host)).toContain(change.name);
     const fromMs = scenario.world.nowMs;
     scenario.waitUntil("all know it", () => scenario.cluster.hosts.every((one) => usersOf(one).includes(change.name)));
-    // Less than the time between two hints: they do not wait to be told by the way.
+    // This is less than the interval between hints, so the change was pushed to the nodes.
     expect(scenario.world.nowMs - fromMs).toBeLessThan(200);
   }
 });
@@ -66,7 +66,7 @@ test("acknowledged changes survive concurrent changes from all nodes and repeate
   const [first, ...others] = scenario.cluster.hosts.map(usersOf);
   for (const other of others) expect(other).toEqual(first);
   expect(done.map(({ name }) => name).filter((name) => first?.includes(name) !== true)).toEqual([]);
-  // What was refused as not done is not there.
+  // A user whose creation was definitely refused does not exist.
   const refused = changes.filter(({ reply }) => reply?.type === "error" && reply.kind !== "INDETERMINATE");
   expect(refused.map(({ name }) => name).filter((name) => first?.includes(name) === true)).toEqual([]);
 });

@@ -44,7 +44,7 @@ function ended(socket: Socket): Promise<void> {
 
 // --- RESP
 
-test("the largest value there and back over TLS, in a pipeline with others; TLS 1.2 and 1.3, nothing older", async () => {
+test("a value of the maximum size round-trips over TLS in a pipeline; only TLS 1.2 and 1.3 are accepted", async () => {
   const ports = await Ports.open();
   const { port } = await ports.resp();
   const value = Buffer.alloc(VALUE_BYTES_MAX, "0123456789abcdef");

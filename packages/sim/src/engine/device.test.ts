@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { WorkingStore } from "./testing/working-store.ts";
 
-/** Entries and flushes until the process ends itself; nothing that was durable is missing afterwards. */
+/** Applies entries and flushes until the process exits, and checks that nothing durable is lost. */
 function workUntilError(store: WorkingStore): void {
   while (store.error === undefined) {
     store.entry();

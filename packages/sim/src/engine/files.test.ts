@@ -19,7 +19,7 @@ function contentOf(files: Files, name: string): string | undefined {
   return latin1(bytes);
 }
 
-/** What `end` leaves of the files that `work` has written, by many seeds. `certain`: somebody has learned of all of it. */
+/** The files of `work` that survive `end`, for many seeds. `certain` means that all writes were acknowledged. */
 function outcomes(work: (files: Files) => void, end: "kill" | "losePower", certain: boolean): Files[] {
   return Array.from({ length: SEEDS }, (_, seed) => {
     const files = new EngineFiles();

@@ -4,7 +4,7 @@ import { WorkingStore } from "./testing/working-store.ts";
 
 const sorted = (state: ReadonlyMap<string, string>): string[][] => [...state].sort(([a], [b]) => (a < b ? -1 : 1));
 
-/** The store opens, and holds one of the states from this one on, whole. Returns which. */
+/** Checks that the store opens with exactly this state or a later one, and returns which. */
 function expectState(store: WorkingStore, from: number): number {
   const { found } = store;
   expect(store.error).toBeUndefined();
@@ -18,7 +18,7 @@ function expectState(store: WorkingStore, from: number): number {
   return applied;
 }
 
-/** Entries and flushes, until the process ends in the middle of them: at any request to the device, or between two. */
+/** Applies entries and flushes until the process crashes, during a request to the device or between two. */
 function workUntilCrash(store: WorkingStore, kind: CrashKind): void {
   const { random } = store;
   if (random.chance(0.7)) store.process.crashAtRequest(1 + random.below(60), kind, "engine file");
@@ -33,7 +33,7 @@ function workUntilCrash(store: WorkingStore, kind: CrashKind): void {
 
 const SEEDS = [1n, 2n, 3n, 4n];
 const ROUNDS = 40;
-/** Batches from these sizes on become tables without the log: none, and about half of them. */
+/** The sizes from which batches bypass the log and become tables: no batch, and about half of them. */
 const OWN_TABLES = [Number.POSITIVE_INFINITY, 12_000];
 const RUNS = OWN_TABLES.flatMap((bytes) => SEEDS.map((seed) => [seed, bytes] as const));
 
@@ -51,7 +51,7 @@ test.each(RUNS)(
       if (applied > store.durable) kept += 1;
       store.goOnFrom(applied);
     }
-    // Otherwise all crashes came at the wrong moments, and the test says nothing.
+    // Otherwise no crash hit a relevant moment, and the test proves nothing.
     expect(lost).toBeGreaterThan(3);
     expect(kept).toBeGreaterThan(0);
   },
@@ -101,7 +101,7 @@ test.each(OWN_TABLES)(
   },
 );
 
-/** Nothing but a full disk has ended the process. */
+/** Checks that only a full disk has stopped the process. */
 function expectFull(store: WorkingStore): void {
   if (store.error !== undefined) expect(store.error).toMatchObject({ code: "SHERD_DISK_FULL" });
   store.process.crash("process");

@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import type { SimHost } from "../node/index.ts";
 import { Scenario } from "../testing/scenario.ts";
 
-/** Keys with what was acknowledged for them. */
+/** Keys and their acknowledged writes. */
 function write(scenario: Scenario, at: SimHost, keys: readonly string[]): Map<string, string> {
   const written = new Map<string, string>();
   for (const key of keys) {
@@ -30,7 +30,7 @@ test("a leader whose disk hangs transfers its leadership, and exits if the disk 
   const written = write(scenario, old, KEYS);
   const started = scenario.world.nowMs;
   old.disk.hang();
-  // It goes on leading until it has something to write, and then its disk is late.
+  // The node keeps leading until its next write shows that its disk is slow.
   const stuck = scenario.send(old, "set", "late");
   scenario.waitUntil("another leads", () => scenario.leaders().some((host) => host !== old));
   expect(scenario.world.nowMs - started).toBeLessThan(3_000);
@@ -81,7 +81,7 @@ test("a node with a wiped disk does not help to elect a leader that lacks acknow
   leader.process?.crash("process");
   scenario.cluster.network.heal();
   emptied.start();
-  // Alone with the one that lacks the writes, it would make a majority with it.
+  // The node could form a quorum with the replica that lacks the writes.
   scenario.waitUntil("it is refused", () => !emptied.alive);
   expect(emptied.refusal?.code).toBe("SHERD_DATA_EMPTIED");
   scenario.runFor(5_000);
@@ -128,7 +128,7 @@ test("two nodes that swap addresses are not mistaken for each other", () => {
 test("leaderships leave a nearly full disk, and if all are nearly full no data is accepted until space is freed", () => {
   const scenario = new Scenario(7n);
   const old = scenario.leader();
-  // Less than the reserve, enough to go on.
+  // The free space is below the reserve, but enough to continue.
   const fill = ({ disk }: SimHost): void => {
     disk.capacityBytes = disk.usedBytes() + DISK_RESERVE_BYTES - 1;
   };

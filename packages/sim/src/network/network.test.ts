@@ -7,7 +7,7 @@ import { SimNetwork } from "./index.ts";
 const [A, B] = [nodeId("a".repeat(40)), nodeId("b".repeat(40))];
 const QUIET = { lossProbability: 0, reorderProbability: 0, duplicateProbability: 0, lateProbability: 0 };
 
-/** A process that writes down what it hears. */
+/** A process that records what it receives. */
 class Ears implements ConnectionHandler {
   readonly events: string[] = [];
   readonly pieces: Uint8Array[] = [];

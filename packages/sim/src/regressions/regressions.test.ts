@@ -7,10 +7,10 @@ import { Scenario } from "../testing/scenario.ts";
 import { Random, World } from "../world/index.ts";
 
 const KIB = 1024;
-/** So small that a node which is away for a while comes back by snapshot. */
+/** The WAL is so small that a node which is down for a while needs a snapshot. */
 const SMALL_LOG = { segmentBytes: 64 * KIB, frameBytesMax: 56 * KIB, retainedBytesMax: 64 * KIB };
 
-/** One of the others is away while more is written than the log keeps. */
+/** A follower is down while more is written than the WAL retains. */
 function leaveBehind(scenario: Scenario): { leader: SimHost; behind: SimHost; other: SimHost } {
   const leader = scenario.leader();
   const [behind, other] = scenario.others(leader) as [SimHost, SimHost];
@@ -38,7 +38,7 @@ test("a leader that has applied nothing since its start catches up the only othe
   expect(scenario.world.coverage.of("log: snapshot installed")).toBeGreaterThanOrEqual(1);
 });
 
-/** docs/formats/messages.md: where a part of a transfer has its type, and, if that is `install`, MsgSnapshot. */
+/** The offsets of a transfer message's type and, for `install`, of MsgSnapshot (docs/formats/messages.md). */
 const TRANSFER = 2;
 const RAFT = 1;
 const PART_AT = 1 + 4 + 8 + 8 + 4;
@@ -69,8 +69,8 @@ test("a MsgSnapshot that arrives as an ordinary Raft message does not terminate 
   scenario.waitUntil("it serves", () => write.outcome === "done");
 });
 
-// Found by seed 1001 of profile swarm: two leaders of one term. A node whose disk was emptied, and one that had never met
-// it, were a majority, and neither could know that the first had voted before.
+// Found by seed 1001 of profile swarm: two leaders in one term. A node with an emptied disk and a node that had never
+// met it formed a quorum, and neither could know that the first had voted before.
 test("a cluster of three does not bootstrap until every node has been contacted", () => {
   const world = new World(1n);
   const profile = drawProfile(new Random(1n), "calm");
@@ -89,7 +89,7 @@ test("a cluster of three does not bootstrap until every node has been contacted"
   cluster.network.heal();
   world.run(60_000, () => leaders().length > 0);
   expect(first.node?.inspect().bootstrapWaitsFor).toEqual([]);
-  // Whoever was met once need not be there again.
+  // A node that has completed one handshake need not be reachable again.
   third.process?.crash("power");
   first.process?.crash("power");
   world.run(world.nowMs + 5_000);

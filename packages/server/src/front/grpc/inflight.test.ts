@@ -51,7 +51,7 @@ test("the queue is bounded", () => {
   expect(inflight.enter(calls.make("again"))).toBe(true);
 });
 
-test("large values are bounded by their bytes, running and waiting; one alone may be of any size", () => {
+test("the bytes of running and waiting calls are bounded, but a single call may have any size", () => {
   const inflight = new InFlightLimit(100);
   const calls = new Calls();
   const huge = calls.make("huge", INFLIGHT_BYTES_MAX + 1);

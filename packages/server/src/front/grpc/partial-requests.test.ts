@@ -67,7 +67,7 @@ test("partial messages share one limit, so that a connection cannot fill the mem
   for (const each of again) expect(await each.status).not.toBe(status.RESOURCE_EXHAUSTED);
 });
 
-test("a call whose message stalls is ended, and its stream closed", async () => {
+test("a call whose message stalls is cancelled, and its stream closed", async () => {
   vi.useFakeTimers({ toFake: ["setInterval"] });
   const client = await session();
   const stopped = put(client);

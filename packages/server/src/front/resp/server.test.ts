@@ -73,7 +73,7 @@ async function serve(options: FakeNodeOptions = {}): Promise<Served> {
   };
 }
 
-test("the largest value there and back, in a pipeline with others", async () => {
+test("a value of the maximum size round-trips in a pipeline with other commands", async () => {
   const { connect: open } = await serve();
   const client = open();
   const value = Buffer.alloc(VALUE_BYTES_MAX, "0123456789abcdef");

@@ -4,7 +4,7 @@ import { EAGER, LAZY } from "./compaction-policy.ts";
 import { MemoryFiles } from "./testing/memory-files.ts";
 import { Rows } from "./testing/rows.ts";
 
-test("tables that waited for more are compacted once room is scarce, without a further write", () => {
+test("deferred tables are compacted once disk space is scarce, without a further write", () => {
   const files = new MemoryFiles();
   const rows = new Rows(files);
   rows.database.setCompactionPolicy(LAZY);
@@ -20,7 +20,7 @@ test("tables that waited for more are compacted once room is scarce, without a f
   expect(rows.get("a").values).toEqual([new TextEncoder().encode("9")]);
 });
 
-test("where room is scarce, a flush waits for the compaction of the tables before it", () => {
+test("when disk space is scarce, a flush waits for the compaction of earlier tables", () => {
   const rows = new Rows(new MemoryFiles());
   rows.database.setCompactionPolicy(LAZY);
   for (let n = 1; n <= 2 + EAGER.tablesMax; n += 1) {

@@ -78,7 +78,7 @@ describe.each(Object.entries(harms))("a table that has lost %s", (_, harm) => {
     expect(counts.some(([, unreadable]) => (unreadable as number) > 0)).toBe(true);
   });
 
-  test("compactions pause and name the keys, writes go on, and then the rest is compacted", () => {
+  test("compactions pause and report the keys, writes continue, and the rest is compacted afterwards", () => {
     const table = twoVersions()[0] as string;
     harm(table);
     const rows = new Rows(files, SMALL);
@@ -106,7 +106,7 @@ describe.each(Object.entries(harms))("a table that has lost %s", (_, harm) => {
   });
 });
 
-test("compactions that stay paused end the writes before reads need too much memory, and name the damage", () => {
+test("if compactions stay paused, writes stop before reads need too much memory, and the error names the corruption", () => {
   const table = twoVersions()[0] as string;
   harms["a flipped bit"]?.(table);
   const rows = new Rows(files, SMALL);
@@ -128,7 +128,7 @@ test("compactions that stay paused end the writes before reads need too much mem
   expect(survey(rows, "newer")["cccc"]).toBe("300 whole, 0 unreadable");
 });
 
-test("a damaged block concerns one space", () => {
+test("a corrupt block affects only one keyspace", () => {
   const table = twoVersions()[0] as string;
   const content = files.contents.get(table) as Uint8Array;
   const harmed = new Set<string>();
@@ -167,7 +167,7 @@ describe("the log", () => {
     return { count: whole, lost: rows.lost };
   }
 
-  test("everything before a damage counts, nothing behind it, and the place is told", () => {
+  test("records before a corruption are recovered, later ones are not, and its position is reported", () => {
     const log = written();
     const content = files.contents.get(log) as Uint8Array;
     content[content.length >> 1] = 0xff;
@@ -177,14 +177,14 @@ describe("the log", () => {
     expect(lost).toContain(log);
   });
 
-  test("an end that the power cut short is no damage", () => {
+  test("a tail that a power failure truncated is not corruption", () => {
     const log = written();
     const content = files.contents.get(log) as Uint8Array;
     files.contents.set(log, content.slice(0, content.length - 10));
     expect(found()).toEqual({ count: batches - 1, lost: "" });
   });
 
-  test("pages of zeroes in the middle are damage", () => {
+  test("zeroed pages in the middle are corruption", () => {
     const log = written();
     (files.contents.get(log) as Uint8Array).fill(0, 65_536, 69_632);
     const { count, lost } = found();
@@ -193,7 +193,7 @@ describe("the log", () => {
   });
 });
 
-describe("what cannot be opened names the file", () => {
+describe("an error on opening names the file", () => {
   const refusal = (): SherdError => {
     try {
       new Rows(files, SMALL);
@@ -226,7 +226,7 @@ describe("what cannot be opened names the file", () => {
   });
 });
 
-test("when a compaction of as many tables as may wait meets damage, there is room for the flushes that give the rows up", () => {
+test("if a compaction of the maximum backlog meets corruption, the flushes that discard the rows still fit", () => {
   const addTables = (rows: Rows, count: number): void => {
     for (let n = 0; n < count; n += 1) {
       rows.write({ aaaa1: valueOf(`${n}`), bbbb1: valueOf(`${n}`) });

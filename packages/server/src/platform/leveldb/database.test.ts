@@ -58,7 +58,7 @@ test("it opens again after the system refused to make the new manifest's name du
   expect(new Rows(files).get("a").values).toEqual([Uint8Array.of(0x31)]);
 });
 
-test("an answer ends long before it has more than the module's memory takes", { timeout: 60_000 }, () => {
+test("a response is cut off well before it exceeds the module's memory", { timeout: 60_000 }, () => {
   const rows = new Rows(new MemoryFiles());
   const large = new Uint8Array(8 << 20);
   for (let at = 0; at < large.length; at += 4096) large[at] = at >>> 12;

@@ -73,7 +73,7 @@ describe("the leveldb engine", () => {
     expect((await refusal(path)).code).toBe("SHERD_ENGINE_FAILED");
   });
 
-  test("rows of a damaged table are reported, the others are read", async () => {
+  test("rows of a corrupt table are reported, and the others are read", async () => {
     const path = await temporaryDirectory();
     const under = await openIn(path);
     await write(under.engine, { a: "1", b: "2" });
@@ -123,7 +123,7 @@ describe("the leveldb engine", () => {
     expect(await tablesIn(path)).toHaveLength(3);
   });
 
-  test.each(["at once", "after a restart"])("the space of deleted rows comes back by itself %s", async (when) => {
+  test.each(["at once", "after a restart"])("the space of deleted rows is reclaimed automatically %s", async (when) => {
     const path = await temporaryDirectory();
     const open = async (reclaimAfterMs: number): Promise<Engine> => {
       const engine = await openLevelEngine(env, { path, startPauseMs: 0, reclaimAfterMs });
@@ -143,7 +143,7 @@ describe("the leveldb engine", () => {
     await expect.poll(sizeBytes, { timeout: 20_000 }).toBeLessThan(10_000);
   });
 
-  test("a large batch is in a table when it is answered, and in no log; it is newer than what came before it", async () => {
+  test("a large batch is in a table and in no log when it is acknowledged, and supersedes earlier writes", async () => {
     const path = await temporaryDirectory();
     const under = await openIn(path);
     const rows = Object.fromEntries(Array.from({ length: 9_000 }, (_, n) => [`k${n}`, `${n}`.padEnd(1_000)]));

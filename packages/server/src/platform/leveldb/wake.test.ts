@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { finish, finishAll, newSharedState, Results } from "./wake.ts";
 
-test("whoever waits for a thread that ends is told", () => {
+test("a caller that waits for a thread is woken when the thread exits", () => {
   const shared = newSharedState();
   const results = new Results(shared);
   const never = (): never => expect.unreachable("there is nothing to wait for");

@@ -5,7 +5,7 @@ import { pair } from "./testing/pair.ts";
 
 const MIB = 1024 * 1024;
 
-test("everything arrives once and in order, however often the socket is paused, and then its end", async () => {
+test("all bytes arrive once and in order, followed by the end of the stream, however often the socket is paused", async () => {
   const { client, server } = await pair();
   const sent = Uint8Array.from({ length: 4 * MIB }, (_, at) => (at * 31 + (at >>> 8)) & 0xff);
   const received: Uint8Array[] = [];

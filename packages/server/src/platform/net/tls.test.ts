@@ -55,7 +55,7 @@ async function refusedDial(from: Place, to: Place): Promise<{ dialed: Events; ac
   return { dialed, accepted };
 }
 
-test("two nodes of one authority: bytes of all sizes, drain, and the end of one side", async () => {
+test("two nodes of one CA exchange messages of all sizes, with backpressure and a close by one side", async () => {
   const authority = await TestAuthority.create();
   const [server, client] = [await place(authority, "a"), await place(authority, "b")];
   const [here, there] = [new Events(), new Events()];
@@ -187,7 +187,7 @@ test("a dialed connection closed before its handshake is done reports nothing an
   expect([events.opened, events.reason]).toEqual([false, undefined]);
 });
 
-test("a rotation to a new authority needs no restart: both are trusted meanwhile, open connections go on", async () => {
+test("a rotation to a new CA needs no restart: both are trusted meanwhile, and open connections continue", async () => {
   const [before, after] = [await TestAuthority.create("before"), await TestAuthority.create("after")];
   const both = before.write("both.pem", `${before.text}${after.text}`);
   const [server, client] = [await place(before, "a", { ca: both }), await place(before, "b", { ca: both })];

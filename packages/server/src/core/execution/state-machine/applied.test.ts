@@ -13,7 +13,7 @@ const confState = {
   autoLeave: false,
 };
 
-test("where a state stands is written as in the golden file: between two entries, and within one", () => {
+test("the applied position is encoded as in the golden file, between entries and within one", () => {
   const rows = [0, 300].map((done) => encodeApplied(index(7), term(2), 1_700_000_000_123, confState, done));
   const hex = rows.map((row) => `${Buffer.from(row).toString("hex")}\n`).join("");
   if (process.env["UPDATE_GOLDEN"] === "1") writeFileSync(golden, hex);
@@ -24,7 +24,7 @@ test("where a state stands is written as in the golden file: between two entries
   ]);
 });
 
-test("an entry that ends leaves none of its commands behind", () => {
+test("completing an entry resets the count of its applied commands", () => {
   const state = new AppliedState(encodeApplied(index(7), term(2), 5, confState));
   state.commandDone(9);
   expect(state).toMatchObject({ index: 7, commandsApplied: 1, logTimeMs: 9 });

@@ -31,7 +31,7 @@ function copyOf(sessions: ClientSessions, rows: Map<string, Uint8Array>, logTime
   return copy;
 }
 
-test("numbers are taken in any order, each once, also after a restart", () => {
+test("sequence numbers are accepted in any order, once each, also after a restart", () => {
   const rows = new Map<string, Uint8Array>();
   let sessions = new ClientSessions(0);
   expect(sessions.open(ID, BASE)).toEqual(integer(ID));
@@ -44,7 +44,7 @@ test("numbers are taken in any order, each once, also after a restart", () => {
   expect([kindOf(again), ran]).toEqual(["SESSIONACKED", false]);
 });
 
-test("numbers of another session are nobody's", () => {
+test("a sequence number of an unknown session is rejected", () => {
   const sessions = new ClientSessions(0);
   sessions.open(ID, BASE);
   expect(kindOf(sessions.admit(ID, BASE, BASE))).toBe("SESSIONUNKNOWN");
@@ -53,7 +53,7 @@ test("numbers of another session are nobody's", () => {
   expect(run(sessions, 1)[1]).toBe(true);
 });
 
-test("so many numbers may be in use, from the first without an answer on", () => {
+test("the window of sequence numbers is limited, and starts at the first unacknowledged one", () => {
   const { window } = CLIENT_SESSION_LIMITS;
   const sessions = new ClientSessions(0);
   sessions.open(ID, BASE);
@@ -64,7 +64,7 @@ test("so many numbers may be in use, from the first without an answer on", () =>
   expect(run(sessions, 3 * window, 2 * window + 1)[1]).toBe(true);
 });
 
-test("a full table refuses newcomers and ends nobody; who leaves makes room", () => {
+test("a full table refuses new sessions and evicts none; closing a session frees its place", () => {
   const limits: ClientSessionLimits = { ...CLIENT_SESSION_LIMITS, sessionsMax: 2 };
   const sessions = new ClientSessions(0, limits);
   sessions.open(ID, BASE);
@@ -77,7 +77,7 @@ test("a full table refuses newcomers and ends nobody; who leaves makes room", ()
   expect(kindOf(sessions.open(ID + 2, BASE))).toBe("integer");
 });
 
-test("idle ones end, but not because one entry's clock is wrong", () => {
+test("idle sessions expire, but not because of one entry with a wrong clock", () => {
   const rows = new Map<string, Uint8Array>();
   let sessions = new ClientSessions(0);
   sessions.begin(1_000);
@@ -95,7 +95,7 @@ test("idle ones end, but not because one entry's clock is wrong", () => {
   expect([...rows.keys()]).toEqual(["client-sessions"]);
 });
 
-test("a replica that was started again among no sessions has the same rows as the others", () => {
+test("a replica that restarted without sessions has the same rows as the others", () => {
   const [rows, copied] = [new Map<string, Uint8Array>(), new Map<string, Uint8Array>()];
   const sessions = new ClientSessions(0);
   const later = 10 * SESSION_STEP_MS_MAX;
@@ -110,7 +110,7 @@ test("a replica that was started again among no sessions has the same rows as th
   expect(copied).toEqual(rows);
 });
 
-test("replies beyond the limit of all are not kept, and who keeps many is refused, not the others", () => {
+test("replies beyond the total limit are not stored, and only the session that stores many is refused", () => {
   const sessions = new ClientSessions(0, { ...CLIENT_SESSION_LIMITS, replyBytesMax: 4_000 });
   sessions.open(ID, BASE);
   sessions.open(ID + 1, BASE);
@@ -128,7 +128,7 @@ test("replies beyond the limit of all are not kept, and who keeps many is refuse
   expect(run(sessions, 4, 4)[1]).toBe(true);
 });
 
-test("no row is left of the last session, whenever the replica flushed", () => {
+test("the last session leaves no row behind, regardless of when the replica flushed", () => {
   const rows = new Map<string, Uint8Array>();
   const sessions = new ClientSessions(0);
   const flush = (): string[] => {

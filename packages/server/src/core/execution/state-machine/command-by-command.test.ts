@@ -34,7 +34,7 @@ const line = fc.oneof(
   },
 );
 
-test("whatever comes between two commands, and whatever is in memory, the state and the replies are the same", () => {
+test("state and replies do not depend on the cache or on what happens between two commands", () => {
   const entries = fc.array(fc.array(line, { minLength: 1, maxLength: 6 }), { minLength: 1, maxLength: 5 });
   /** What happens at each place: nothing, a flush, the loss of the power, or both. */
   const events = fc.array(fc.nat(3), { minLength: 1, maxLength: 12 });
@@ -91,7 +91,7 @@ test("WATCH sees a change between two commands of one entry", () => {
   expect([...replica.replies.values()].slice(-2)).toEqual(["(nil)", "[OK]"]);
 });
 
-test("a read that is tried again is told what changed since, also within an entry and over the raise of the level", () => {
+test("a retried read learns of changes since its last attempt, also within an entry and across a level change", () => {
   const log = new Entries();
   log.add("set old 1");
   log.raise();
@@ -111,7 +111,7 @@ test("a read that is tried again is told what changed since, also within an entr
   expect(changed("a", replica.machine.applied.place)).toBe(false);
 });
 
-test("a command that nobody knows stops the replica behind those before it, which are in the state once", () => {
+test("an unknown opcode stops the replica after the earlier commands have been applied once", () => {
   const log = new Entries().raise();
   log.add("incr a", "unknown", "incr a");
   const replica = new Replica(0);
@@ -172,7 +172,7 @@ test.each([
   ],
   ["rows that it looks for", `exec ${Array(9).fill("strlen n").join(" ; ")} ; set d 1`, /SHERD_TRANSACTION_TOO_COSTLY/],
   ["bytes that it writes", `exec ${Array(8).fill("append a x").join(" ; ")} ; set d 1`, /SHERD_TRANSACTION_TOO_COSTLY/],
-])("a command is refused whole for too many %s, alike whether they were in memory or not", (_, line, refusal) => {
+])("a command with too many %s is refused without effect, whether they were in memory or not", (_, line, refusal) => {
   const log = new Entries().raise();
   log.add(`set a ${large}`, `set b ${large}`, `set c ${large}`);
   log.add(...[1, 2, 3].map((database) => `copy a a db ${database}`));
@@ -193,7 +193,7 @@ test.each([
   expect(replies[1]).toEqual(replies[0]);
 });
 
-test("replies of an EXEC that are more than 16 MiB together undo all of it", () => {
+test("an EXEC whose replies exceed 16 MiB in total is rolled back", () => {
   const log = new Entries().raise();
   log.add(`setrange a ${6 * KIB * KIB - 1} x`);
   const [allowed, refused] = [2, 3].map((count) => log.add(`exec set d ${count} ; ${many(count, () => "get a")}`));
@@ -206,7 +206,7 @@ test("replies of an EXEC that are more than 16 MiB together undo all of it", () 
   expect(replica.read("get d")).toBe('"2"');
 });
 
-test("an EXEC within which others have their turn does what it does in one go: random members, new pages, what it may take", () => {
+test("a time-sliced EXEC has the same random members, new pages and limits as an uninterrupted one", () => {
   const log = new Entries().raise();
   const filled = (line: (n: number) => string): string[] => Array.from({ length: 300 }, (_, n) => line(n));
   log.add(...filled((n) => `sadd {k}set ${n}`), ...filled((n) => `hset {k}hash ${n} value-${n}`));

@@ -41,7 +41,7 @@ const command = fc.record({
   args: fc.array(bytes, { maxLength: 5 }),
 });
 
-test("what was encoded is decoded, in order", () => {
+test("commands are decoded in the order in which they were encoded", () => {
   fc.assert(
     fc.property(fc.array(command, { maxLength: 20 }), fc.nat(2 ** 42), (commands, timeMs) => {
       const encoder = new EntryEncoder();
@@ -64,7 +64,7 @@ test("what was encoded is decoded, in order", () => {
   );
 });
 
-test("damaged entries are refused with a code, never misread past their end", () => {
+test("corrupt entries are rejected with an error code, and never read past their end", () => {
   fc.assert(
     fc.property(fc.array(command, { minLength: 1, maxLength: 5 }), fc.nat(), fc.boolean(), (commands, at, longer) => {
       const encoder = new EntryEncoder();
@@ -88,7 +88,7 @@ function skimmed(data: Uint8Array, commandsMax: number) {
   return { count, firsts, left: decoder.left };
 }
 
-test("skimming tells the first arguments that decoding finds, and of an entry that is cut those before the cut", () => {
+test("skimming yields the same first arguments as decoding, and stops where an entry is truncated", () => {
   const anywhere = fc.tuple(command, fc.nat(15));
   fc.assert(
     fc.property(fc.array(anywhere, { minLength: 1, maxLength: 20 }), fc.nat(25), fc.nat(), (commands, max, cut) => {

@@ -14,7 +14,7 @@ const LINES = {
 
 const filled = (line: (at: number) => string): string[] => Array.from({ length: 300 }, (_, at) => line(at));
 
-test.each(Object.entries(LINES))("an EXEC that meets a limit, wherever it does, has no effect: %s", (_, line) => {
+test.each(Object.entries(LINES))("an EXEC that reaches a limit at any point has no effect: %s", (_, line) => {
   const log = new Entries().raise();
   log.add(...filled((at) => `hset {k}hash ${at} value-${at}`), ...filled((at) => `rpush {k}list value-${at}`));
   log.add(...filled((at) => `sadd {k}set ${at}`), ...filled((at) => `zadd {k}sorted ${at} ${at}`));

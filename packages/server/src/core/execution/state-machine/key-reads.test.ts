@@ -16,7 +16,7 @@ const golden = fileURLToPath(new URL("golden/key-reads.hex", import.meta.url));
 const REQUEST = { place: CURSOR_IDS_END - 1, toSlot: slot(16383), keysMax: 1_000, pattern: utf8Bytes("user:*") };
 const REPLY = { keys: [utf8Bytes("a"), utf8Bytes("")], examined: 3, next: { slot: slot(7), place: 2 ** 33 } };
 
-test("the format on the wire never changes by accident", () => {
+test("the wire format does not change by accident", () => {
   const out = new ByteWriter(64);
   encodeCommandArgs(out, encodeKeyPageRequest(REQUEST));
   encodeReply(out, encodeKeyPageReply(REPLY));
@@ -26,14 +26,14 @@ test("the format on the wire never changes by accident", () => {
   expect(`${hex}\n`).toBe(readFileSync(golden, "utf8"));
 });
 
-test("what was encoded is read again", () => {
+test("encoding and decoding round-trip", () => {
   expect(decodeKeyPageRequest(encodeKeyPageRequest(REQUEST))).toEqual(REQUEST);
   const whole = { ...REQUEST, place: 0, pattern: undefined };
   expect(decodeKeyPageRequest(encodeKeyPageRequest(whole))).toEqual(whole);
   expect(decodeKeyPageReply(encodeKeyPageReply(REPLY))).toEqual(REPLY);
 });
 
-test("a peer's request or reply that nobody encoded is none", () => {
+test("a malformed request or reply from a peer is rejected", () => {
   const [fields = new Uint8Array()] = encodeKeyPageRequest(REQUEST);
   const changed = (at: number, byte: number): Uint8Array[] => [fields.map((value, i) => (i === at ? byte : value))];
   for (const args of [

@@ -59,7 +59,7 @@ const version = redisVersion();
 if (version === undefined)
   console.warn("SKIPPED: large values compared with Redis'; no redis-server 7 on this machine");
 
-describe.skipIf(version === undefined)("values of thousands of members are as in Redis", () => {
+describe.skipIf(version === undefined)("collections with thousands of elements behave as in Redis", () => {
   let redis: RedisOracle;
   beforeAll(async () => {
     redis = await RedisOracle.start();

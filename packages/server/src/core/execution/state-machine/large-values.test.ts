@@ -139,7 +139,7 @@ class Pair {
 const value = new Uint8Array(MIB).fill(0x61);
 const REFUSED = expect.objectContaining({ type: "error", text: expect.stringContaining("SHERD_VALUES_TOO_LARGE") });
 
-describe("a command that looks at many large values", () => {
+describe("a command that reads many large values", () => {
   let pair: Pair;
   beforeEach(() => {
     pair = new Pair();
@@ -156,7 +156,7 @@ describe("a command that looks at many large values", () => {
     expect(pair.cold.world.store?.stats.pinnedBytes).toBe(0);
   });
 
-  test("is run when they are few enough, and a key that is named again counts once", () => {
+  test("runs if they are within the limit, where a repeated key counts once", () => {
     const fewer = KEYS.slice(1);
     const [reply] = pair.write(
       exec(transactions.write, ...firstBytes(fewer), ...firstBytes(fewer), command("set", "mark", "1")),
@@ -164,13 +164,13 @@ describe("a command that looks at many large values", () => {
     expect(reply).toMatchObject({ type: "array", items: { length: 2 * fewer.length + 1 } });
   });
 
-  test("is judged by the state before its entry: what the commands before it remove counts", () => {
+  test("is judged by the state before its entry, including values that earlier commands of the entry delete", () => {
     const all = exec(transactions.write, ...firstBytes(KEYS), command("set", "mark", "1"));
     expect(pair.write(command("del", ...KEYS.slice(0, 9)), all)).toEqual([{ type: "integer", value: 9 }, REFUSED]);
     expect(pair.write(all)).toMatchObject([{ type: "array" }]);
   });
 
-  test("does not count what has ended, though it still lies there", () => {
+  test("does not count expired keys that are still stored", () => {
     pair.write(command("pexpire", "k0", "1000"));
     const all = exec(transactions.write, ...firstBytes(KEYS), command("set", "mark", "1"));
     expect(pair.write(all)).toEqual([REFUSED]);
@@ -179,7 +179,7 @@ describe("a command that looks at many large values", () => {
   });
 });
 
-test("commands that do not look at values are not limited, and hold none", () => {
+test("commands that read no values are not limited, and keep none in memory", () => {
   const pair = new Pair();
   for (const key of KEYS) pair.write(command("set", key, value));
   expect(pair.read(command("exists", ...KEYS))).toMatchObject({ value: COUNT });
@@ -191,7 +191,7 @@ test("commands that do not look at values are not limited, and hold none", () =>
   expect(pair.warm.machine.keyspace.keys).toBe(0);
 });
 
-test("a transaction that makes many large values of one is refused and has no effect", () => {
+test("a transaction that makes many copies of a large value is refused and has no effect", () => {
   const pair = new Pair();
   pair.write(command("set", "from", new Uint8Array(8 * MIB)));
   const copies = (count: number): Command =>
@@ -201,7 +201,7 @@ test("a transaction that makes many large values of one is refused and has no ef
   expect(pair.write(copies(3))).toMatchObject([{ items: [{ value: 1 }, { value: 1 }, { value: 1 }] }]);
 });
 
-test("what a write weighs comes from the lengths that are in memory", () => {
+test("the estimated cost of a write comes from the value lengths in memory", () => {
   const pair = new Pair();
   pair.write(command("set", "large", value), command("set", "small", "1"));
   pair.write(command("set", "other", "1"));

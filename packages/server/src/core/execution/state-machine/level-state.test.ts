@@ -38,7 +38,7 @@ function world(system = initialSystemRows([replicaId(1)])) {
 const set: [number, Uint8Array, Uint8Array] = [SET.opcode, utf8Bytes("k"), utf8Bytes("v")];
 const raise = (level: number): [number, Uint8Array] => [Opcode.level, encodeLevel(level)];
 
-test("a raise is in force from the next entry on: each entry goes by one level", () => {
+test("a new level applies from the next entry on, so each entry has one level", () => {
   const { machine, levels, apply } = world();
   apply(set, raise(LEVEL_NEWEST), set);
   apply(set);
@@ -47,7 +47,7 @@ test("a raise is in force from the next entry on: each entry goes by one level",
   expect(machine.level).toBe(LEVEL_NEWEST);
 });
 
-test("the level is a row of the state; where there is none it is the first", () => {
+test("the level is stored in a system row, and defaults to 1", () => {
   const { machine, system, apply } = world();
   machine.freeze();
   expect(system.has("level")).toBe(false);
@@ -56,7 +56,7 @@ test("the level is a row of the state; where there is none it is the first", () 
   expect(world(system).machine.level).toBe(LEVEL_NEWEST);
 });
 
-test("a raise is not forgotten when the state is stored before the end of its entry", () => {
+test("a level change survives if the state is flushed in the middle of its entry", () => {
   const rows = new Map<string, Uint8Array>();
   const put = (name: string, bytes: Uint8Array): unknown => rows.set(name, bytes);
   const state = LevelState.read(() => undefined, "shard 1");
@@ -70,7 +70,7 @@ test("a raise is not forgotten when the state is stored before the end of its en
   expect(rows.get("level")).toEqual(encodeLevel(LEVEL_NEWEST));
 });
 
-test("a level that this version does not know stops the replica, before anything of the entry has an effect", () => {
+test("an unknown level stops the replica before the entry has any effect", () => {
   const { levels, apply, system } = world();
   expect(() => apply(set, raise(LEVEL_NEWEST + 1))).toThrow(/shard 1, index 2: level 4, which this version does not/);
   expect(() => apply(set, [Opcode.level])).toThrow(/a raise names no level/);

@@ -29,7 +29,7 @@ const APPLIED = {
   USERS_BYTES_MAX: 262_144,
 };
 
-test("two builds with other limits applied the same EXEC differently, and nothing kept them apart", () => {
+test("regression: two builds with different limits applied the same EXEC differently", () => {
   const why =
     "Replicas with another limit would have other data after the same entry. Raise PEER_PROTOCOL_VERSION (core/transport/codec.ts) " +
     "together with it, so that such builds do not speak with each other, and only then change it here. Nodes whose logs hold " +

@@ -26,7 +26,7 @@ const { reply } = fc.letrec<{ reply: Reply }>((tie) => ({
   ),
 }));
 
-test("a reply between nodes arrives as it was given", () => {
+test("a reply between nodes round-trips", () => {
   fc.assert(
     fc.property(reply, (given) => {
       const out = new ByteWriter();
@@ -38,7 +38,7 @@ test("a reply between nodes arrives as it was given", () => {
   );
 });
 
-test("digits of a large integer that are none are refused", () => {
+test("a large integer with invalid digits is rejected", () => {
   for (const text of ["", "-", "0x10", " 1", "1e3", "99999999999999999999"]) {
     const out = new ByteWriter();
     out.u8(13);

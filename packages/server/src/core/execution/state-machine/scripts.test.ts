@@ -106,7 +106,7 @@ class Shard {
   }
 }
 
-test("what a script publishes and logs happens once, where it was proposed", () => {
+test("a script publishes and logs once, on the node that proposed it", () => {
   const shard = new Shard();
   const [leader, follower] = shard.replicas;
   shard.apply("eval", "redis.log(redis.LOG_WARNING, 'seen') return redis.call('publish', 'news', 'hello')", "0");
@@ -116,7 +116,7 @@ test("what a script publishes and logs happens once, where it was proposed", () 
   expect(leader.effects.length).toBe(2);
 });
 
-test("what a script of a read publishes happens when its answer is given, however often it was tried", () => {
+test("a read-only script publishes once, with its reply, however often it was retried", () => {
   const { machine, effects } = new Replica();
   const spec = specOf("eval_ro");
   const args = ["redis.log(redis.LOG_WARNING, 'seen') return 1", "0"].map(latin1Bytes);
@@ -168,7 +168,7 @@ function execOf(...commands: readonly (readonly [name: string, ...args: string[]
   return [encoder.finish([])];
 }
 
-test("what a read logs while it has its turn within an EXEC that writes happens once", () => {
+test("a read that runs between the time slices of a writing EXEC logs once", () => {
   const replica = new Replica();
   const { machine, effects } = replica;
   const args = execOf(["set", "a", "1"], ["set", "b", "1"], ["eval", "return redis.call('get', 'b')", "0"]);
@@ -185,7 +185,7 @@ test("what a read logs while it has its turn within an EXEC that writes happens 
   expect(effects.map(({ type }) => type)).toEqual(["log"]);
 });
 
-test("what a write publishes while it has its turn within an EXEC that reads happens once", () => {
+test("a write that runs between the time slices of a read-only EXEC publishes once", () => {
   const replica = new Replica();
   const { machine, effects } = replica;
   const parts = new SlicedRead(1);
@@ -202,7 +202,7 @@ test("what a write publishes while it has its turn within an EXEC that reads hap
   expect(effects.map(({ type }) => type)).toEqual(["publish"]);
 });
 
-test("replicas agree about random numbers and the time, which go on from script to script", () => {
+test("replicas agree on random numbers and the time, which advance from script to script", () => {
   const shard = new Shard();
   const script = "redis.call('append', KEYS[1], math.random(1e9) .. ' ' .. redis.call('time')[1] .. ';')";
   for (let n = 0; n < 3; n += 1) shard.apply("eval", script, "1", "k");
@@ -213,7 +213,7 @@ test("replicas agree about random numbers and the time, which go on from script 
   expect(parts.map((part) => Number(part.split(" ")[1]))).toEqual([2, 3, 4]);
 });
 
-test("a script that EVAL brought is there after a restart", () => {
+test("a script that EVAL cached survives a restart", () => {
   const shard = new Shard();
   shard.apply("eval", "return 1", "0");
   for (const replica of shard.replicas) {

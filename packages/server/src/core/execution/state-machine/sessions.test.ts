@@ -50,7 +50,7 @@ test("a command that overtook a lost one is refused, so that order holds", () =>
   expect(run(sessions, 1, 2, 1, () => integer(2)).ran).toBe(true);
 });
 
-test("what was acknowledged is forgotten, and never run again", () => {
+test("an acknowledged command is forgotten, and never runs again", () => {
   const sessions = new Sessions();
   sessions.open(1, 0);
   run(sessions, 1, 1, 1, () => integer(1));
@@ -59,7 +59,7 @@ test("what was acknowledged is forgotten, and never run again", () => {
   expect([kindOf(late.reply), late.ran]).toEqual([SESSION_ERROR.acknowledged, false]);
 });
 
-test("a session that nobody opened, or that was idle for too long, runs nothing", () => {
+test("an unknown or expired session runs no command", () => {
   const sessions = new Sessions();
   expect(kindOf(run(sessions, 9, 1, 1, () => integer(1)).reply)).toBe(SESSION_ERROR.unknown);
   sessions.open(9, 1_000);
@@ -69,7 +69,7 @@ test("a session that nobody opened, or that was idle for too long, runs nothing"
   expect(kindOf(run(sessions, 9, 1, 1, () => integer(1)).reply)).toBe(SESSION_ERROR.unknown);
 });
 
-test("replies that are never acknowledged fill the session, not the memory", () => {
+test("unacknowledged replies fill the session up to its limit, which bounds the memory", () => {
   const sessions = new Sessions();
   sessions.open(1, 0);
   for (let sequence = 1; sequence <= SESSION_REPLIES_MAX; sequence += 1)

@@ -85,7 +85,7 @@ class World {
 
 const REFUSED = { type: "error", kind: "MISCONF", text: "no room" };
 
-test("a refusal takes its command's sequence: the command never runs after it, and what follows goes on", () => {
+test("a refusal consumes its command's sequence number: the command never runs, and later commands continue", () => {
   const world = new World();
   const session = world.openSession();
   expect(world.apply(Opcode.refuse, 1, session, "MISCONF", "no room")).toEqual(REFUSED);
@@ -95,7 +95,7 @@ test("a refusal takes its command's sequence: the command never runs after it, a
   expect(world.apply(SET.opcode, 2, session, "k", "v")).toEqual({ type: "simple", text: "OK" });
 });
 
-test("a client that names a node's session neither runs in it nor sees its replies", () => {
+test("a client that names a node's session can neither use it nor see its replies", () => {
   const world = new World();
   const session = world.openSession();
   world.apply(SET.opcode, 1, session, "a", "1");
@@ -108,7 +108,7 @@ test("a client that names a node's session neither runs in it nor sees its repli
   expect([...world.rows].map(([key, row]) => [key, latin1(row.payload)])).toEqual([["a", "2"]]);
 });
 
-test("a refusal of a retry whose command took effect answers as the command did", () => {
+test("a refused retry of a command that took effect gets the original reply", () => {
   const world = new World();
   const session = world.openSession();
   world.apply(SET.opcode, 1, session, "k", "v");
@@ -122,7 +122,7 @@ test("a refusal that overtook a lost command waits for it like any other", () =>
   expect(world.apply(Opcode.refuse, 2, session, "MISCONF", "no room")).toMatchObject({ kind: "SESSIONGAP" });
 });
 
-test("keys that have ended count as expired when they are removed or replaced, once, where the entry was proposed", () => {
+test("an expired key counts once in the statistics, on the proposing node, when it is deleted or replaced", () => {
   const world = new World();
   const command = (line: string): Reply => {
     const [name, ...args] = line.split(" ");
@@ -143,7 +143,7 @@ test("keys that have ended count as expired when they are removed or replaced, o
   expect([world.keyspace.hits, world.keyspace.misses]).toEqual([0, 0]);
 });
 
-test("keys are counted until they are removed, also those that have ended; a write over one counts once", () => {
+test("expired keys are counted until they are deleted, and overwriting one counts once", () => {
   const world = new World();
   const { machine } = world;
   const command = (line: string): Reply => {
@@ -211,7 +211,7 @@ test("EXEC is one step of an entry: its rows have the entry's version, a retry f
   expect(world.machine.keyspace.keys).toBe(0);
 });
 
-test("a flush removes all keys and their counts; sessions stay, so that its retry removes nothing again", () => {
+test("FLUSHALL deletes all keys and their counts but keeps the sessions, so its retry deletes nothing", () => {
   const world = new World();
   const session = world.openSession();
   world.apply(SET.opcode, 1, session, "k", "v");
@@ -224,7 +224,7 @@ test("a flush removes all keys and their counts; sessions stay, so that its retr
   expect([world.rows.size, world.machine.keyspace.keys, world.machine.keyspace.expiringKeys]).toEqual([0, 0, 0]);
 });
 
-test("EXEC of a transaction that watched a key which a flush removed does nothing", () => {
+test("EXEC aborts if FLUSHALL has deleted a watched key", () => {
   const world = new World();
   world.apply(SET.opcode, undefined, 0, "k", "v");
   const version = world.machine.applied.index;

@@ -59,7 +59,7 @@ const command: fc.Arbitrary<string> = fc.oneof(
 );
 const EVENTS = ["nothing", "read", "flush", "crash", "flush and crash"] as const;
 
-test("whoever has the bytes of a large value keeps them, whatever is written behind them or in their place", () => {
+test("a reference to a large value stays intact when the value is appended to or overwritten", () => {
   const lines = fc.array(fc.tuple(fc.boolean(), fc.array(command, { minLength: 1, maxLength: 10 })), { maxLength: 6 });
   const events = fc.array(fc.constantFrom(...EVENTS), { minLength: 1, maxLength: 12 });
   fc.assert(

@@ -53,7 +53,7 @@ const between = fc.oneof(
   { weight: 1, arbitrary: fc.constantFrom("crash", "move") },
 );
 
-test("whatever comes between the turns of an EXEC, it does and says what it does in one go", () => {
+test("a time-sliced EXEC has the same effects and replies as an uninterrupted one", () => {
   const execs = fc.array(exec, { minLength: 1, maxLength: 10, size: "max" });
   const events = fc.array(between, { minLength: 1, maxLength: 40, size: "max" });
   const members = Array.from({ length: 300 }, (_, n) => `m${n}`);
@@ -92,7 +92,7 @@ test("whatever comes between the turns of an EXEC, it does and says what it does
   );
 });
 
-test("what others look at while they have their turn within an EXEC does not count as looked at by it", () => {
+test("keys that other commands read between the time slices of an EXEC do not count as its look-ups", () => {
   const command = { ...COMMAND_LIMITS, valuesBytesMax: 16 * KIB };
   const log = new Entries().raise();
   log.add(...["a", "b", "c"].map((key) => `set ${key} ${"v".repeat(6 * KIB)}`));

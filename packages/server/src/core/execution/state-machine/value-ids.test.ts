@@ -98,7 +98,7 @@ const step = fc.oneof(
 );
 const CONTENTS = `exec ${["b", "c", "d"].map((k) => `lrange ${k} 0 -1 ; 1 lrange ${k} 0 -1`).join(" ; ")}`;
 
-test.each(Object.entries(SHARED))("values that share an id do each other no harm at level 3: %s", (_, lines) => {
+test.each(Object.entries(SHARED))("values that share an id do not corrupt each other at level 3: %s", (_, lines) => {
   fc.assert(
     fc.property(fc.array(step, { minLength: 1, maxLength: 10 }), (steps) => {
       const [upgraded, sound] = [new Shard(LEVEL_2, lines).upgrade(), new Shard(undefined, lines)];

@@ -37,7 +37,7 @@ test.each([
   ["sets", sets],
   ["sorted sets", sortedSets],
   ["streams", anyOnStreams],
-] as const)("%s are the same whatever comes between two commands, and whatever is in memory", (_family, command) => {
+] as const)("%s do not depend on the cache or on what happens between two commands", (_family, command) => {
   const line = fc.oneof(
     {
       weight: 15,
@@ -131,7 +131,7 @@ const SHOWING = {
 
 test.each(
   Object.entries(SHOWING).flatMap(([family, lines]) => [500, 8].map((members) => [family, members, lines] as const)),
-)("replies stay as they are while pages and rows change where they stand: %s of %i", (family, members, lines) => {
+)("replies stay intact while pages and rows are edited in place: %s of %i", (family, members, lines) => {
   const below = (end: number): fc.Arbitrary<string> => fc.integer({ min: 0, max: end - 1 }).map(String);
   const numbers = fc.array(
     fc.tuple(fc.constantFrom(...lines), fc.array(below(members), { minLength: 4, maxLength: 4 })),
@@ -172,7 +172,7 @@ test.each(
   );
 });
 
-test("damage of a state without keys is damage of rows while pages of values wait to be cleared", () => {
+test("corruption in a shard without keys counts as corrupt rows while pages await garbage collection", () => {
   const log = new Entries().raise();
   const members = Array.from({ length: 500 }, (_, at) => `member-${at}`);
   log.add(`sadd {k}a ${members.join(" ")}`, "del {k}a");
@@ -224,7 +224,7 @@ const scoresIn = (replica: Replica, key: string): Map<string, number> => {
 test.each([
   ["in memory", 1 << 30],
   ["not in memory", 0],
-])("sets of many pages that are %s are united, cut and divided whole", (_where, cacheBytes) => {
+])("union, intersection and difference are complete for sets of many pages that are %s", (_where, cacheBytes) => {
   const log = new Entries().raise();
   const numbers = (from: number, to: number): number[] => Array.from({ length: to - from }, (_, at) => from + at);
   const scoreOf = (number: number): number => (number * 7_919) % 500;
@@ -280,7 +280,7 @@ test.each([
   );
 });
 
-test("many small values that are gone are cleared together", () => {
+test("the pages of many small deleted collections are collected in one step", () => {
   const log = new Entries().raise();
   const members = Array.from({ length: 200 }, (_, at) => `member-${at}`).join(" ");
   const keys = Array.from({ length: 100 }, (_, at) => `{k}${at}`);

@@ -66,7 +66,7 @@ class World {
   }
 }
 
-test("an entry whose command waits for rows holds back those behind it, until they have come", () => {
+test("an entry that waits for rows blocks later entries until the rows arrive", () => {
   const world = new World();
   world.queue.push([entry(1), entry(2)]);
   expect(world.queue.next()?.index).toBe(1);
@@ -79,7 +79,7 @@ test("an entry whose command waits for rows holds back those behind it, until th
   expect(world.queue.next()?.index).toBe(2);
 });
 
-test("what a command misses gathers until it is done: rows that do not fit into the cache together would evict each other", () => {
+test("the rows that a command misses stay pinned until it completes, so they cannot evict each other", () => {
   const world = new World();
   world.queue.push([entry(1)]);
   world.queue.wait([key("a")]);
@@ -96,7 +96,7 @@ test("what a command misses gathers until it is done: rows that do not fit into 
   expect(world.held).toBe("");
 });
 
-test("entries are looked at when they are appended only while rows are missing, and their rows stay until they are applied", () => {
+test("appended entries are prefetched only while rows are being missed, and their rows stay pinned until applied", () => {
   const world = new World();
   world.queue.prefetch(entry(1));
   expect(world.looked).toBe(0);
@@ -117,7 +117,7 @@ test("entries are looked at when they are appended only while rows are missing, 
   expect(world.looked).toBe(PREFETCH_ENTRIES);
 });
 
-test("a queue that was closed keeps nothing pinned, whenever the rows come, and gives back what is not wholly applied", () => {
+test("a closed queue keeps nothing pinned, even if rows arrive later, and returns the entries not fully applied", () => {
   const world = new World();
   world.queue.push([entry(1), entry(2)]);
   world.queue.wait([key("a")]);
@@ -130,7 +130,7 @@ test("a queue that was closed keeps nothing pinned, whenever the rows come, and 
   expect(world.held).toBe("");
 });
 
-test("an entry that cannot be read is nobody's trouble before it is to be applied: perhaps it is never committed", () => {
+test("an undecodable entry causes no error before it is applied, because it may never be committed", () => {
   const world = new World();
   world.queue.wait([key("a")]);
   Object.defineProperty(world, "wanted", {
@@ -142,7 +142,7 @@ test("an entry that cannot be read is nobody's trouble before it is to be applie
   expect(world.looked).toBe(1);
 });
 
-test("a command that wants all keys waits for every page of them, and holds back what is behind it", () => {
+test("a command that needs all keys waits for every page of them, and blocks later commands", () => {
   const world = new World();
   world.queue.push([entry(1)]);
   world.queue.waitForKeys(0);

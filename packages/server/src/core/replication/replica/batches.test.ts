@@ -25,7 +25,7 @@ test("small commands share an entry", () => {
   expect(builder.bytes).toBeLessThan(100);
 });
 
-test("an entry is as large as the values that a few of its bytes ask for: it is applied in one go", () => {
+test("an entry's size includes the large values that its short commands create, because it is applied at once", () => {
   const offsets = ["setrange k 8000000 x", "setbit k 64000000 1", "bitfield k set u8 64000000 1"];
   for (const line of offsets) {
     const builder = new BatchBuilder(() => 0);
@@ -41,7 +41,7 @@ test("an entry is as large as the values that a few of its bytes ask for: it is 
   }
 });
 
-test("an entry ends before its commands would weigh more than an entry may", () => {
+test("an entry is closed before its estimated cost exceeds the limit", () => {
   const part = ENTRY_COST_MAX / 4;
   const builder = new BatchBuilder(
     (_, [key, suffix]) => (suffix?.length ?? 0) * ((key?.length ?? 0) > 1 ? 8 : 1) * part,
@@ -57,7 +57,7 @@ test("an entry ends before its commands would weigh more than an entry may", () 
   expect(builder.take(1)).toHaveLength(1);
 });
 
-test("taking entries one by one gives their room back", () => {
+test("taking entries one by one frees their capacity", () => {
   const builder = new BatchBuilder(() => 0);
   for (let n = 0; n < 4; n += 1) add(builder, `setrange k ${ENTRY_BYTES_TARGET / 2} x`);
   expect(builder.bytes).toBeGreaterThan(2 * ENTRY_BYTES_TARGET);

@@ -67,7 +67,7 @@ class Leader {
   }
 }
 
-test("who waits longest is told first, and the next one when that has taken its element", () => {
+test("the longest-blocked client is woken first, and the next once the first has popped its element", () => {
   const leader = new Leader();
   leader.ask("second", "blpop k 0", 5_000);
   leader.ask("third", "blpop k 0");
@@ -80,14 +80,14 @@ test("who waits longest is told first, and the next one when that has taken its 
   expect(leader.run("blpop k 0")).toEqual([]);
 });
 
-test("a transaction is shared out as a whole: by the keys in the order in which it wrote them", () => {
+test("a transaction's elements are offered together, in the order in which it wrote the keys", () => {
   const leader = new Leader();
   leader.ask("both", "blpop one two 0");
   leader.ask("one", "blpop one 0");
   expect(leader.run("rpush two a", "rpush one b")).toEqual(["both: two 0", "one: one 0"]);
 });
 
-test("who is given an element that others take theirs before is told of no other key", () => {
+test("a client that was offered an element behind other clients is offered no other key", () => {
   const leader = new Leader();
   leader.ask("one", "blpop one 0");
   leader.ask("both", "blpop two one 0");
@@ -95,7 +95,7 @@ test("who is given an element that others take theirs before is told of no other
   expect(leader.run("blpop one 0")).toEqual(["both: one 0"]);
 });
 
-test("who was given an element that somebody else takes is told of another key that has one", () => {
+test("a client whose element another command pops is offered another non-empty key", () => {
   const leader = new Leader();
   leader.ask("one", "blpop one 0");
   leader.ask("both", "blpop one two 0");
@@ -104,7 +104,7 @@ test("who was given an element that somebody else takes is told of another key t
   expect(leader.run("lpop one")).toEqual(["both: two 0"]);
 });
 
-test("who takes several is given what is there, and the next one the rest", () => {
+test("a client that pops several elements is offered those available, and the next client the rest", () => {
   const leader = new Leader();
   leader.ask("two", "blmpop 0 2 other k left count 2");
   leader.ask("all", "blmpop 0 1 k right count 9");
@@ -112,7 +112,7 @@ test("who takes several is given what is there, and the next one the rest", () =
   expect(leader.run("blmpop 0 1 k left count 2")).toEqual(["all: 0 1 k right COUNT 3"]);
 });
 
-test("what somebody else takes is not kept for those who were not told yet", () => {
+test("elements that another command pops are not offered to clients that are still blocked", () => {
   const leader = new Leader();
   for (const name of ["one", "two", "three"]) leader.ask(name, "bzpopmin k 0");
   expect(leader.run("zadd k 1 a 2 b")).toEqual(["one: k 0"]);
@@ -121,7 +121,7 @@ test("what somebody else takes is not kept for those who were not told yet", () 
   expect(leader.run("zadd k 1 a 2 b")).toEqual(["two: k 0"]);
 });
 
-test("whoever was told and takes nothing does not keep the others waiting", () => {
+test("a woken client that pops nothing does not keep the others blocked", () => {
   const leader = new Leader();
   leader.run("rpush k a");
   leader.ask("gone", "blpop k 0");
@@ -133,7 +133,7 @@ test("whoever was told and takes nothing does not keep the others waiting", () =
   expect(leader.said).toEqual(["other: k 0"]);
 });
 
-test("whoever was told and has gone passes it on at once, to one for each", () => {
+test("the elements of a woken client that disconnects are offered to the next clients at once", () => {
   const leader = new Leader();
   for (const name of ["gone", "gone too", "third", "fourth"]) leader.ask(name, "blpop k 0");
   expect(leader.run("rpush k a")).toEqual(["gone: k 0"]);
@@ -146,7 +146,7 @@ test("whoever was told and has gone passes it on at once, to one for each", () =
   expect(leader.said).toEqual(["passed: again"]);
 });
 
-test("whose time is over is not told before those who still wait", () => {
+test("a client that has timed out is not woken before clients that are still blocked", () => {
   const leader = new Leader();
   leader.ask("over", "blpop k 0", 900, 100);
   leader.ask("waits", "blpop k 0");
@@ -155,7 +155,7 @@ test("whose time is over is not told before those who still wait", () => {
   expect(leader.run("rpush k a")).toEqual(["over: again", "waits: k 0"]);
 });
 
-test("who asks again while others take theirs is still the next one", () => {
+test("a client that renews its request while others pop keeps its place in the queue", () => {
   const leader = new Leader();
   for (const name of ["one", "two", "three"]) leader.ask(name, "blpop k 0");
   expect(leader.run("rpush k a b")).toEqual(["one: k 0"]);
@@ -167,7 +167,7 @@ test("who asks again while others take theirs is still the next one", () => {
   expect(leader.run("blpop k 0")).toEqual(["two: k 0"]);
 });
 
-test("a node is answered in time, and when its leader is none any more", () => {
+test("a node gets a reply before its timeout, and when the leader steps down", () => {
   const leader = new Leader();
   leader.ask("late", "blpop k 0");
   leader.nowMs = KEY_WAIT_MS;
@@ -178,7 +178,7 @@ test("a node is answered in time, and when its leader is none any more", () => {
   expect(leader.said).toEqual(["new: again"]);
 });
 
-test("of a stream all are told who read it, and of each group one", () => {
+test("a stream wakes all blocked readers, and one consumer of each group", () => {
   const leader = new Leader();
   leader.run("xgroup create s g $ mkstream");
   leader.run("xgroup create s h $");
@@ -198,7 +198,7 @@ test("of a stream all are told who read it, and of each group one", () => {
   expect(told(leader.run("xgroup destroy s h"))).toEqual(["removed"]);
 });
 
-test("each command that adds entries wakes a consumer, which takes those of this command", () => {
+test("each command that adds entries wakes one consumer, which gets that command's entries", () => {
   const leader = new Leader();
   leader.run("xgroup create s g $ mkstream");
   const wait = (name: string, options = ""): void =>
@@ -216,7 +216,7 @@ test("each command that adds entries wakes a consumer, which takes those of this
   ]);
 });
 
-test("keys that are waited for do not make writes of others slower", () => {
+test("keys with blocked clients do not slow down writes to other keys", () => {
   const leader = new Leader();
   for (let at = 0; at < 1_000; at += 1) leader.ask(`${at}`, `blpop k${at} 0`);
   leader.reads = 0;
@@ -240,7 +240,7 @@ function microsPerTake(clients: number, keys: string, most = Number.POSITIVE_INF
   return spent;
 }
 
-test.each(["k", "j k l"])("a client is served about as fast when thousands wait for %s", (keys) => {
+test.each(["k", "j k l"])("a client is served about as fast when thousands are blocked on %s", (keys) => {
   const few = Array.from({ length: 20 }, () => microsPerTake(250, keys)).sort((one, other) => one - other);
   const most = 10 * (few[10] as number);
   expect(microsPerTake(5_000, keys, most)).toBeLessThan(most);

@@ -334,7 +334,7 @@ const step: fc.Arbitrary<(leader: Leader) => void> = fc.oneof(
 
 // Without any room each command that weighs something has an entry of its own, and so is judged alone.
 test.each([0, 50_000])(
-  "no entry holds, makes or does more than its leader counted, whatever is in flight: with room for %i bytes",
+  "no entry exceeds its leader's cost estimate, whatever is in flight: with a limit of %i bytes",
   (costMax) => {
     fc.assert(
       fc.property(fc.array(step, { minLength: 50, maxLength: 150, size: "max" }), (steps) => {
@@ -348,13 +348,13 @@ test.each([0, 50_000])(
   60_000,
 );
 
-describe("commands over values that only become long in flight", () => {
+describe("commands on values that grow through writes in flight", () => {
   const MIB = 1 << 20;
   const COUNT = 40;
   const LIMIT = 8 * MIB;
   const grow = (n: number): Write => write(`setrange k${n} ${MIB - 1} x`);
 
-  test("share an entry with as few others as if they were long already", () => {
+  test("are batched as if the values were already long", () => {
     const leader = new Leader(LIMIT);
     for (let n = 0; n < COUNT; n += 1) leader.gather(write(`set k${n} 1`));
     leader.finish();
@@ -364,7 +364,7 @@ describe("commands over values that only become long in flight", () => {
     expect(appends.length).toBeGreaterThanOrEqual((COUNT * MIB) / LIMIT);
   });
 
-  test("also those that get their length from another key", () => {
+  test("also if the length comes from another key", () => {
     const leader = new Leader(LIMIT);
     leader.gather(grow(0));
     leader.finish();
@@ -373,7 +373,7 @@ describe("commands over values that only become long in flight", () => {
     for (const { requests } of leader.finish()) expect(requests.length).toBeLessThanOrEqual(LIMIT / MIB);
   });
 
-  test("of the largest values an entry has so many as one read of the engine asks for", () => {
+  test("an entry has at most as many values of the maximum size as one engine read fetches", () => {
     const leader = new Leader();
     for (let n = 0; n < COUNT; n += 1) leader.gather(write(`setrange k${n} ${VALUE_BYTES_MAX - 1} x`));
     for (let n = 0; n < COUNT; n += 1) leader.gather(write(`append k${n} x`));
@@ -384,7 +384,7 @@ describe("commands over values that only become long in flight", () => {
   });
 });
 
-test("a transaction is weighed by what its commands make for each other", () => {
+test("a transaction's estimate includes the values that its commands create for each other", () => {
   const leader = new Leader();
   leader.gather(write("setrange long 1000000 x"));
   leader.finish();
@@ -394,7 +394,7 @@ test("a transaction is weighed by what its commands make for each other", () => 
   expect(leader.cost.work).toBeGreaterThan(50_000_000);
 });
 
-test("what is applied is forgotten: short values that were long in between weigh little again", () => {
+test("applied writes are forgotten, so a value that was briefly long is cheap again", () => {
   const leader = new Leader();
   leader.gather(write(`setrange k ${VALUE_BYTES_MAX - 1} x`), write("copy k l"), write("del k l"));
   leader.finish();
@@ -403,7 +403,7 @@ test("what is applied is forgotten: short values that were long in between weigh
   expect(batch?.cost).toBeLessThan(1_000);
 });
 
-test("each transaction of the most work has an entry of its own", () => {
+test("each transaction at the work limit has an entry of its own", () => {
   const leader = new Leader();
   leader.gather(write(`set a ${"1".repeat(1_400)}`), write(`set b ${"2".repeat(1_400)}`));
   leader.finish();
@@ -417,7 +417,7 @@ test("each transaction of the most work has an entry of its own", () => {
   expect(leader.cost.work).toBeLessThanOrEqual(batch?.cost as number);
 });
 
-test("a leader that is behind with its work proposes no more, until it has applied some of it", () => {
+test("a leader with a backlog of work stops proposing until it has applied some of it", () => {
   const leader = new Leader(ENTRY_COST_MAX, INFLIGHT_COST_MAX);
   // Nobody knows how long it is.
   leader.gather(write("set k x"));
@@ -438,7 +438,7 @@ test("a leader that is behind with its work proposes no more, until it has appli
   }
 });
 
-test("ordinary transactions share an entry until its bytes are enough", () => {
+test("ordinary transactions share an entry up to its size limit", () => {
   const leader = new Leader();
   const ordinary = (n: number): Write =>
     exec([`set s${n} ${"v".repeat(50)}`, `incr n${n}`, `append l${n} more`, `get s${n}`, `expire s${n} 100`]);

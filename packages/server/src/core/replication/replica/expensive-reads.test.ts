@@ -42,7 +42,7 @@ class World extends ServingWorld {
   }
 }
 
-test("a read that costs little passes those of other clients, and stands behind its own client's", () => {
+test("a cheap read overtakes the reads of other clients, but not those of its own client", () => {
   const world = new World("a");
   world.serve(...world.of(1, ["get small", "bitcount a", "get small"]), ...world.of(2, ["get small"]));
   expect(world.answered).toEqual(["small=v", "small=v"]);
@@ -54,13 +54,13 @@ test("a read that costs little passes those of other clients, and stands behind 
   expect(world.answered).toHaveLength(5);
 });
 
-test("what counts is what a read looks at: a part of a large value, or a small one, costs little", () => {
+test("a read is charged for the bytes that it accesses, so a short range of a large value is cheap", () => {
   const world = new World("a");
   world.serve(...world.of(1, ["strlen a", "bitcount small", "bitcount nothing"]));
   expect(world.answered).toEqual([`a=${VALUE_BYTES_MAX}`, "small=5", "nothing=0"]);
 });
 
-test("many rows cost much without any value", () => {
+test("a read of many rows is expensive even without values", () => {
   const world = new World();
   const exists = (rows: number): void => {
     const args = Array.from({ length: rows }, () => new TextEncoder().encode("small"));
@@ -74,14 +74,14 @@ test("many rows cost much without any value", () => {
   expect(world.pass()).toEqual([`small=${free + 1}`]);
 });
 
-test("a client that is not known stands alone", () => {
+test("a read without a client id has a queue of its own", () => {
   const world = new World("a");
   world.serve(world.read("a", false, "bitcount"), world.read("small"));
   expect(world.answered).toEqual(["small=v"]);
   expect(world.pass()).toEqual(["a=3"]);
 });
 
-test("a read that waited sees the newest state, and what its client sent behind it no older one", () => {
+test("a delayed read sees the newest state, and its client's later reads see no older state", () => {
   const world = new World("a");
   world.serve(...world.of(1, ["bitcount a", "get small"]));
   world.write("set a \xff");
@@ -90,7 +90,7 @@ test("a read that waited sees the newest state, and what its client sent behind 
   expect(world.pass()).toEqual(["a=8", "small=w"]);
 });
 
-test("rows that are not in memory are fetched; then the read costs what they do", () => {
+test("missing rows are fetched, and the read is then charged for their size", () => {
   const world = new World("a");
   world.forget("a");
   world.serve(...world.of(1, ["bitcount a", "get small"]));
@@ -104,7 +104,7 @@ test("rows that are not in memory are fetched; then the read costs what they do"
   expect(world.pinned).toBe(0);
 });
 
-test("an EXEC that reads much is done in parts, and all its replies are of one moment", () => {
+test("an EXEC that reads much runs in time slices, and all its replies come from one state", () => {
   const world = new World("a", "b");
   const read = world.stateMachine.reads.run.bind(world.stateMachine.reads);
   let parts = 0;
@@ -163,7 +163,7 @@ test("an EXEC that reads much is done in parts, and all its replies are of one m
   expect(world.serving.open).toBe(0);
 });
 
-test("who leads no more gives back what waits for its turn, but for reads that may be stale", () => {
+test("a deposed leader returns its queued reads, except those that may be stale", () => {
   const world = new World("a");
   world.serve(...world.of(1, ["bitcount a", "get small"]));
   world.serving.serve(world.of(2, ["bitcount a"], { stale: true }), true);
@@ -174,7 +174,7 @@ test("who leads no more gives back what waits for its turn, but for reads that m
   expect(world.serving.open).toBe(0);
 });
 
-test("who stops gives back all, with what was pinned for it", () => {
+test("a replica that stops returns all reads and unpins their rows", () => {
   const world = new World("a");
   world.forget("a");
   world.serving.serve(world.of(2, ["bitcount a"], { stale: true }), true);
@@ -186,7 +186,7 @@ test("who stops gives back all, with what was pinned for it", () => {
   expect(world.pass()).toEqual([]);
 });
 
-test("given back in the middle of a pass, by what a reply brings about, nothing is answered twice or lost", () => {
+test("reads that a reply's callback causes to be returned in mid-iteration are neither answered twice nor lost", () => {
   const world = new World("a");
   let given: Rerouted[] = [];
   const [first, ...others] = world.of(1, ["bitcount a", "bitcount a", "get small"]) as [Rerouted, ...Rerouted[]];
@@ -200,7 +200,7 @@ test("given back in the middle of a pass, by what a reply brings about, nothing 
   expect(world.serving.open).toBe(0);
 });
 
-test("a read that nobody waits for any more is not run", () => {
+test("an abandoned read is not run", () => {
   const world = new World("a");
   const postponed: string[] = [];
   const unwanted = { unwanted: true, postpone: () => void postponed.push("unwanted") };
@@ -210,7 +210,7 @@ test("a read that nobody waits for any more is not run", () => {
   expect(world.serving.open).toBe(0);
 });
 
-test("what another node forwarded is asked for again before that takes it for lost, many at a time", () => {
+test("forwarded reads are returned in batches before their node considers them lost", () => {
   const world = new World("a");
   const postponed: number[] = [];
   const returnToSender = (): void => expect.fail("its way is right");
@@ -225,7 +225,7 @@ test("what another node forwarded is asked for again before that takes it for lo
   expect(world.pass()).toEqual(["a=3"]);
 });
 
-test("reads that cost little have their time, too: what does not fit into a pass waits, in order", () => {
+test("cheap reads have a time budget too: those that do not fit into an iteration wait, in order", () => {
   const world = new World();
   world.answerMs = ADMISSION_LIMITS.iterationMs / READS_PER_CLOCK_CHECK;
   const count = 4 * READS_PER_CLOCK_CHECK;

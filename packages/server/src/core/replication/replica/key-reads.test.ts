@@ -35,7 +35,7 @@ test("a nearly empty shard is read at once, whatever number of slots it has", ()
   expect([page.examined, page.next]).toEqual([3, undefined]);
 });
 
-test("a page ends between slots when it has enough: nothing is to be remembered", () => {
+test("a full page of keys ends between slots, so the leader keeps no cursor", () => {
   const { replica } = filled(...numbered(1_000, String));
   const pages: number[] = [];
   for (let at = 0; ; ) {
@@ -49,7 +49,7 @@ test("a page ends between slots when it has enough: nothing is to be remembered"
   expect(Math.max(...pages)).toBeLessThan(20);
 });
 
-test("a small slot comes as a whole, one with more keys in portions, continued by number", () => {
+test("a small slot is returned whole, and a large one in pages with a continuation number", () => {
   const small = filled(...numbered(SMALL_SLOT_KEYS, tagged)).replica;
   expect(small.page(0, { keysMax: 1 })).toMatchObject({ examined: SMALL_SLOT_KEYS, next: undefined });
   const { replica } = filled(...numbered(SMALL_SLOT_KEYS + 1, tagged));
@@ -61,7 +61,7 @@ test("a small slot comes as a whole, one with more keys in portions, continued b
   );
 });
 
-test("a number that is not known, or of another slot, begins the slot again; numbers that are too many are forgotten", () => {
+test("an unknown continuation number, or one of another slot, restarts the slot; surplus numbers are evicted", () => {
   const { replica } = filled(...numbered(500, tagged), ...numbered(500, (n) => `{b}${n}`));
   const first = replica.page(TAGGED_SLOT, { keysMax: 5 });
   const place = first.next?.place as number;
@@ -72,7 +72,7 @@ test("a number that is not known, or of another slot, begins the slot again; num
   expect(replica.page(TAGGED_SLOT, { place, keysMax: 5 }).texts).toEqual(first.texts);
 });
 
-test("a slow walk ends beside quick ones: each has the place where it stands, and the one before", () => {
+test("a slow scan completes beside fast ones, because each keeps its current and previous position", () => {
   const { replica } = filled(...numbered(300, tagged));
   const slow: string[] = [];
   let at = 0;
@@ -94,7 +94,7 @@ test("a slow walk ends beside quick ones: each has the place where it stands, an
   expect(slow).toEqual(numbered(300, tagged));
 });
 
-test("a pattern that is hard to match ends the read early, and the next goes on", () => {
+test("an expensive pattern ends the page early, and the next page continues", () => {
   const keys = numbered(400, (n) => `{user}${"a".repeat(900)}${String(n).padStart(4, "0")}`);
   const { replica } = filled(...keys);
   const pattern = utf8Bytes(`*${"a".repeat(400)}b*`);
@@ -104,7 +104,7 @@ test("a pattern that is hard to match ends the read early, and the next goes on"
   expect(page.next?.place).toBeGreaterThan(0);
 });
 
-test("keys that have ended by log time are left out; by the clock alone, the read is to wait for log time", () => {
+test("keys that expired by log time are omitted; if only by the clock, the read waits for log time", () => {
   const { log, replica } = filled("stays", "ends");
   log.add("pexpire ends 500");
   replica.apply(log);
@@ -122,7 +122,7 @@ test("keys that have ended by log time are left out; by the clock alone, the rea
   expect(replica.page(0).texts).toEqual(["stays"]);
 });
 
-test("counts are those of the state, and a random key is one that there is", () => {
+test("key counts match the state, and a random key exists", () => {
   const { log, replica } = filled(...numbered(50, tagged), "other");
   expect(replica.read(SHARD_KEYS, 0).reply).toEqual({ type: "integer", value: 51 });
   expect(replica.read(SLOT_KEYS, TAGGED_SLOT).reply).toEqual({ type: "integer", value: 50 });
@@ -151,7 +151,7 @@ const steps: fc.Arbitrary<Step[]> = fc.array(
   { maxLength: 60 },
 );
 
-test("a walk over the keys sees every key that stays, whatever is written and whoever leads; it ends", () => {
+test("a scan terminates and returns every key that exists throughout, despite writes and leader changes", () => {
   fc.assert(
     fc.property(steps, fc.integer({ min: 1, max: 40 }), (chosen, keysMax) => {
       const stays = [...numbered(150, (n) => tagged(n * 3)), ...numbered(30, (n) => `s${n}`)];
@@ -189,7 +189,7 @@ test("a walk over the keys sees every key that stays, whatever is written and wh
   );
 });
 
-test("a shard is emptied in one step: a crash at any moment finds it full or empty, and counts say what there is", () => {
+test("FLUSHALL is atomic: after a crash at any moment the shard is full or empty, and its counts match", () => {
   for (let crashAt = 0; crashAt < 40; crashAt += 2) {
     const log = new ShardLog();
     log.add(...numbered(700, (n) => `set k${n} v`));

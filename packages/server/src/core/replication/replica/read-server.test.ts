@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { ServingWorld } from "./testing/serving-world.ts";
 
-test("a key that has ended by the leader's clock is shown as gone only when log time has passed its end", () => {
+test("a key that has expired by the leader's clock is reported missing only once log time has passed its expiry", () => {
   const world = new ServingWorld();
   world.write("set k v");
   world.write("pexpire k 100");
@@ -22,7 +22,7 @@ test("a key that has ended by the leader's clock is shown as gone only when log 
   expect(world.proposed).toEqual([]);
 });
 
-test("reads that have their turn together are judged by one moment", () => {
+test("reads that run together use one clock reading", () => {
   const world = new ServingWorld();
   world.write("set k v");
   world.write("pexpire k 100");
@@ -35,7 +35,7 @@ test("reads that have their turn together are judged by one moment", () => {
   expect(world.proposed).toHaveLength(1);
 });
 
-test("a page of keys in which one ends by the leader's clock waits for log time, too", () => {
+test("a page with a key that has expired by the leader's clock waits for log time, too", () => {
   const world = new ServingWorld();
   world.write("set k v");
   world.write("pexpire k 100");
@@ -49,7 +49,7 @@ test("a page of keys in which one ends by the leader's clock waits for log time,
   expect(world.proposed).toEqual([]);
 });
 
-test("a page of keys waits for log time once, even if another key ends whenever it is tried", () => {
+test("a page of keys waits for log time only once, even if another key expires at each attempt", () => {
   const world = new ServingWorld();
   for (const end of [100, 200]) {
     world.write(`set k${end} v`);
@@ -66,7 +66,7 @@ test("a page of keys waits for log time once, even if another key ends whenever 
   expect(world.answered).toEqual(["page=1", "page=0"]);
 });
 
-test("so does a read of a hash in which another field ends whenever it is tried", () => {
+test("a read of a hash waits only once, even if another field expires at each attempt", () => {
   const world = new ServingWorld();
   world.raise();
   for (const end of [100, 200, 300]) world.write(`hsetex h px ${end} fields 1 f${end} v`);
@@ -82,7 +82,7 @@ test("so does a read of a hash in which another field ends whenever it is tried"
   expect(world.answered.at(-1)).toBe("!h=f300");
 });
 
-test("a clock that goes back while a read waits leaves the key where it was", () => {
+test("a key does not expire if the clock goes back while a read waits", () => {
   const world = new ServingWorld();
   world.write("set k v");
   world.write("pexpire k 100");
@@ -93,7 +93,7 @@ test("a clock that goes back while a read waits leaves the key where it was", ()
   expect(world.answered).toEqual(["!k=v"]);
 });
 
-test("a stale read goes by its node's own clock and waits for nothing", () => {
+test("a stale read uses its node's own clock and never waits", () => {
   const world = new ServingWorld();
   world.write("set k v");
   world.write("pexpire k 100");
@@ -103,7 +103,7 @@ test("a stale read goes by its node's own clock and waits for nothing", () => {
   expect(world.answered).toEqual(["k=nil"]);
 });
 
-test("who leads no more gives undecided reads back, with what was pinned for them", () => {
+test("a deposed leader returns undecided reads and unpins their rows", () => {
   const world = new ServingWorld();
   world.write("set k v");
   world.write("pexpire k 100");
@@ -123,7 +123,7 @@ test("who leads no more gives undecided reads back, with what was pinned for the
   expect(world.pinned).toBe(0);
 });
 
-test("an entry with the time that cannot be proposed, or is lost, sends its reads elsewhere", () => {
+test("reads are rerouted if their time entry cannot be proposed or is lost", () => {
   const world = new ServingWorld();
   world.write("set k v");
   world.write("pexpire k 100");
@@ -136,7 +136,7 @@ test("an entry with the time that cannot be proposed, or is lost, sends its read
   expect(world.answered).toEqual([]);
 });
 
-test("what a read looked for counts once, when it is answered, however often it was tried", () => {
+test("a read's hits and misses count once, however often it was retried", () => {
   const world = new ServingWorld();
   const counts = (): number[] => [world.statistics.hits, world.statistics.misses];
   world.write("set k v");
@@ -157,7 +157,7 @@ test("what a read looked for counts once, when it is answered, however often it 
   expect(world.answered.at(-1)).toBe("!k=nil");
 });
 
-test("a read whose rows had to be fetched says so only if they changed meanwhile", () => {
+test("a read that fetched rows reports a change only if they changed meanwhile", () => {
   const world = new ServingWorld();
   for (const key of ["a", "b"]) {
     world.write(`set ${key} 1`);

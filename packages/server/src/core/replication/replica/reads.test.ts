@@ -18,7 +18,7 @@ function newQueue(): { add: (count: number) => void; begin: () => number | undef
   return { add, begin, queue };
 }
 
-test("a round begins beside another only with as many reads, and alone with any", () => {
+test("a second ReadIndex round starts only with as many reads as the one in flight", () => {
   const { add, begin, queue } = newQueue();
   add(3);
   expect(begin()).toBe(1);

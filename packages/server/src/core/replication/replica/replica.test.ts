@@ -177,7 +177,7 @@ function keysOf(data: Uint8Array): string[] {
   return keys;
 }
 
-test("a replica knows that somebody asks for votes, until somebody leads", () => {
+test("a replica knows that an election is in progress until there is a leader", () => {
   const { replica } = new World();
   const none = replicaId(0);
   expect(replica.electing).toBe(false);
@@ -201,7 +201,7 @@ const entry = (at: number): Entry => ({
   data: new Uint8Array([1]),
 });
 
-test("entries that are much work are applied over several passes, in order", () => {
+test("expensive entries are applied over several iterations, in order", () => {
   const world = new World();
   world.applyMs = ADMISSION_LIMITS.applyMs / 2;
   world.replica.onCommitted(Array.from({ length: 8 }, (_, n) => entry(n + 1)));
@@ -215,7 +215,7 @@ test("entries that are much work are applied over several passes, in order", () 
   expect(applied).toEqual([2, 4, 6, 8]);
 });
 
-describe("what a leader knows of the lengths of values", () => {
+describe("a leader's knowledge of value lengths", () => {
   const APPENDS = 40;
   const LARGEST_IN_AN_ENTRY = ENTRY_COST_MAX / VALUE_BYTES_MAX;
 
@@ -233,7 +233,7 @@ describe("what a leader knows of the lengths of values", () => {
     return counts;
   }
 
-  test("is nothing before it has applied an entry of its term: its predecessors' may change any of them", () => {
+  test("is empty until it has applied an entry of its term, because earlier entries may change any value", () => {
     const world = new World();
     expect(entriesOf(world)).toEqual([LARGEST_IN_AN_ENTRY, APPENDS - LARGEST_IN_AN_ENTRY]);
     world.applied.term = term(2);
@@ -246,7 +246,7 @@ describe("what a leader knows of the lengths of values", () => {
     expect(entriesOf(world)).toEqual([APPENDS]);
   });
 
-  test("is of a term: what waited when the next one began is weighed again", () => {
+  test("lasts for one term: writes that are queued when the next term begins are estimated again", () => {
     const world = new World();
     world.applied.term = term(2);
     world.full = true;
@@ -259,8 +259,8 @@ describe("what a leader knows of the lengths of values", () => {
   });
 });
 
-describe("a store that is full", () => {
-  test("writes that wait for it are answered in time, and definitely: nothing of them was proposed", () => {
+describe("a full store", () => {
+  test("waiting writes get a definite error in time, because none of them was proposed", () => {
     const world = new World();
     world.full = true;
     world.write("a");
@@ -281,7 +281,7 @@ describe("a store that is full", () => {
     expect(world.asked.map(({ keys }) => keys)).toEqual([["b"]]);
   });
 
-  test("what another node forwarded goes back to it, which knows how long it may take", () => {
+  test("a forwarded write is returned to its node, which knows its deadline", () => {
     const world = new World();
     world.full = true;
     world.write("f", { forwarded: true });
@@ -292,7 +292,7 @@ describe("a store that is full", () => {
     expect(world.asked).toEqual([]);
   });
 
-  test("entries that are committed wait for a flush: what they write may be much more than what they are", () => {
+  test("committed entries wait for a flush, because they may write much more than their own size", () => {
     const world = new World();
     world.replica.onCommitted([entry(1)]);
     world.replica.applyAndServe();
@@ -326,8 +326,8 @@ describe("a store that is full", () => {
   });
 });
 
-describe("a core that is full", () => {
-  test("drops a batch while others wait behind it: their order is kept, and nothing is proposed twice", () => {
+describe("a full Raft core", () => {
+  test("drops a batch while others are queued: their order is kept, and nothing is proposed twice", () => {
     const world = new World();
     for (const key of ["1", "2", "3", "4"]) world.write(key, { bytes: ENTRY_BYTES_TARGET });
     world.takes();
@@ -340,7 +340,7 @@ describe("a core that is full", () => {
     expect(world.log).toEqual(["1", "2", "3", "4", "5"]);
   });
 
-  test("whatever it drops and takes, in the end the log holds every write once, in order", () => {
+  test("whichever proposals it drops, the log finally holds every write once, in order", () => {
     const step = fc.oneof(fc.constantFrom("small", "large", "takes", "tick"), fc.constantFrom("full", "transferring"));
     fc.assert(
       fc.property(fc.array(step, { minLength: 5, maxLength: 80 }), (steps) => {
@@ -364,7 +364,7 @@ describe("a core that is full", () => {
   });
 });
 
-test("a write that waits does not overtake one that the core refuses after it told of a new leader", () => {
+test("a queued write does not overtake one that the Raft core drops after reporting a new leader", () => {
   const world = new World();
   world.write("0");
   world.drops(DropReason.transferring);
@@ -380,7 +380,7 @@ test("a write that waits does not overtake one that the core refuses after it to
   expect(world.forwarded).toEqual(["0", "1", "2"]);
 });
 
-test("a leader that steps down gives back more reads than a call takes arguments", () => {
+test("a leader that steps down can return more reads than a function call can take as arguments", () => {
   const world = new World();
   const args = [latin1Bytes("k")];
   const request: Request = { spec: SET, args, slot: slot(0), redirect: false, stale: false, complete: () => {} };
@@ -390,7 +390,7 @@ test("a leader that steps down gives back more reads than a call takes arguments
   expect(world.waiting).toHaveLength(count);
 });
 
-test("a replica takes so many reads and no more; the others wait where waiting is bounded", () => {
+test("a replica accepts a limited number of reads, and the others wait in a bounded queue", () => {
   const world = new World();
   const read = { spec: commandByName(latin1Bytes("get")) as CommandSpec, args: [], slot: slot(1) };
   for (let n = 0; n < REPLICA_PENDING_READS_MAX; n += 1) {

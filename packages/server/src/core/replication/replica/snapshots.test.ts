@@ -145,7 +145,7 @@ beforeEach(() => {
 });
 
 describe("sending", () => {
-  test("a busy receiver costs its sender no flush: it is asked first, and the snapshot opened when it has said yes", () => {
+  test("a busy receiver causes no flush, because the sender opens the snapshot only after the receiver accepts", () => {
     world.transfers.send(PEER);
     expect(world.sent.map(({ type }) => type)).toEqual(["ask"]);
     expect(world.opened).toBe(0);
@@ -159,7 +159,7 @@ describe("sending", () => {
     expect(world.sent.at(-1)).toMatchObject({ type: "end", chunks: 0 });
   });
 
-  test("a snapshot of which nothing more can be read is given up at once for another one", () => {
+  test("an unreadable snapshot is abandoned at once for a new one", () => {
     world.transfers.send(PEER);
     world.answer("granted");
     // The rows of the cluster map are written anew from memory when they are damaged, and nobody answers the reader.
@@ -172,7 +172,7 @@ describe("sending", () => {
     expect(world.opened).toBe(2);
   });
 
-  test("a receiver that refuses is asked again after waits that double, up to a limit, however often the core asks", () => {
+  test("a receiver that refuses is retried with capped exponential backoff, however often the Raft core asks", () => {
     const asked: number[] = [];
     for (let tick = 0; tick < 10 * SNAPSHOT_BACK_OFF_TICKS_MAX; tick += 1) {
       world.transfers.send(PEER);
@@ -188,7 +188,7 @@ describe("sending", () => {
     expect(world.opened).toBe(0);
   });
 
-  test("a receiver that took one is not waited for the next time", () => {
+  test("the backoff is reset once the receiver has accepted a snapshot", () => {
     world.transfers.send(PEER);
     world.answer("refused");
     world.tick(SNAPSHOT_BACK_OFF_TICKS_MIN);
@@ -204,7 +204,7 @@ describe("sending", () => {
     expect(world.closed).toBe(2);
   });
 
-  test("a receiver that says nothing is given up soon, and told so", () => {
+  test("a silent receiver times out soon, and is told so", () => {
     world.transfers.send(PEER);
     world.tick(SNAPSHOT_ASK_TICKS);
     expect(world.sent.map(({ type }) => type)).toEqual(["ask", "cancelled"]);
@@ -212,13 +212,13 @@ describe("sending", () => {
     expect(world.count("ask")).toBe(1);
   });
 
-  test("a replica that has stopped begins none: it would keep the node's turn, and never give it back", () => {
+  test("a stopped replica starts no transfer, because it would never release the node's transfer slot", () => {
     world.replica.stopped = new Error("damaged");
     world.transfers.send(PEER);
     expect(world.sent).toEqual([]);
   });
 
-  test("a flush may take long: the receiver is told that its sender is there, and its own time begins behind it", () => {
+  test("during a slow flush the sender sends keepalives, and the receiver's timeout starts after the flush", () => {
     world.transfers.send(PEER);
     world.answer("granted");
     world.tick(3 * SNAPSHOT_STALL_TICKS);
@@ -231,7 +231,7 @@ describe("sending", () => {
     expect(world.count("cancelled")).toBe(1);
   });
 
-  test("a flush that never ends is given up at last, with the entries that it pinned", () => {
+  test("a flush that never completes times out, which unpins its entries", () => {
     world.transfers.send(PEER);
     world.answer("granted");
     world.tick(SNAPSHOT_WORK_TICKS_MAX - 1);
@@ -241,7 +241,7 @@ describe("sending", () => {
     expect(world.pinned).toBeUndefined();
   });
 
-  test("a MsgSnapshot that comes when its transfer has been given up is reported as failed", () => {
+  test("a MsgSnapshot that arrives after its transfer was abandoned is reported as failed", () => {
     const seen: string[] = [];
     observeMarks((name) => seen.push(name));
     world.transfers.send(PEER);
@@ -258,7 +258,7 @@ describe("sending", () => {
     expect(seen).toContain("snapshot: install without its transfer");
   });
 
-  test("a snapshot whose flush ends after its sender has given up is closed", () => {
+  test("a snapshot whose flush completes after its sender has given up is closed", () => {
     world.transfers.send(PEER);
     world.answer("granted");
     world.transfers.stopSending();
@@ -268,7 +268,7 @@ describe("sending", () => {
   });
 });
 
-describe("a transfer that broke off", () => {
+describe("an interrupted transfer", () => {
   const sequences = (): number[] => world.sent.flatMap((part) => (part.type === "chunk" ? [part.sequence] : []));
 
   /** Two of three chunks are sent, and the peer falls silent. */
@@ -281,7 +281,7 @@ describe("a transfer that broke off", () => {
     world.tick(SNAPSHOT_STALL_TICKS + SNAPSHOT_BACK_OFF_TICKS_MIN);
   }
 
-  test("goes on with what the peer lacks of the same snapshot, which costs no flush", () => {
+  test("resumes with the missing part of the same snapshot, without another flush", () => {
     breakOff();
     world.transfers.send(PEER);
     const [first, again] = world.sent.filter(({ type }) => type === "ask") as { id: number; snapshot: number }[];
@@ -296,7 +296,7 @@ describe("a transfer that broke off", () => {
     expect([world.provided, world.closed]).toEqual([[50], 1]);
   });
 
-  test("begins anew when the log does not reach back to it any more", () => {
+  test("starts over if the log no longer reaches back to the snapshot", () => {
     breakOff();
     world.first = 52;
     world.transfers.send(PEER);
@@ -305,7 +305,7 @@ describe("a transfer that broke off", () => {
     expect(world.opened).toBe(2);
   });
 
-  test("leaves nothing open for long, however often a busy peer is asked, nor when the replica is damaged", () => {
+  test("leaves no snapshot open for long, however often a busy peer is retried, or if the replica is corrupt", () => {
     breakOff();
     for (let tick = 0; tick < SNAPSHOT_KEPT_MS / TICK_MS; tick += 1) {
       world.transfers.send(PEER);
@@ -320,7 +320,7 @@ describe("a transfer that broke off", () => {
     expect(world.closed).toBe(1);
   });
 
-  test("is taken up by a receiver that says what it has", () => {
+  test("is resumed by a receiver that reports its progress", () => {
     world.kept.set("2:5", 3);
     world.hear({ type: "ask", id: 7, snapshot: 5 });
     expect(world.sent).toEqual([{ type: "granted", id: 7, chunks: 3 }]);
@@ -332,8 +332,8 @@ describe("a transfer that broke off", () => {
   });
 });
 
-describe("the entries behind a snapshot", () => {
-  test("are pinned from before it is opened until the peer has caught up with what was there when it installed it", () => {
+describe("the entries after a snapshot", () => {
+  test("are pinned from before it is opened until the peer has caught up with the log as of the installation", () => {
     world.transfers.send(PEER);
     expect(world.pinned).toBeUndefined();
     world.answer("granted");
@@ -354,7 +354,7 @@ describe("the entries behind a snapshot", () => {
     expect(world.pinned).toBeUndefined();
   });
 
-  test("are not held by a receiver that is stuck: neither before it has installed the snapshot nor behind it", () => {
+  test("are not held by a stuck receiver, either before or after it has installed the snapshot", () => {
     world.transfers.send(PEER);
     world.answer("granted");
     world.opens();
@@ -374,7 +374,7 @@ describe("the entries behind a snapshot", () => {
     expect(world.pinned).toBeUndefined();
   });
 
-  test("are let go with the leadership", () => {
+  test("are unpinned when the leadership is lost", () => {
     world.transfers.send(PEER);
     world.answer("granted");
     world.opens();
@@ -391,7 +391,7 @@ describe("receiving", () => {
     expect(world.stages).toEqual([]);
   });
 
-  test("a question that arrives twice begins one transfer; one of a new leader takes its place", () => {
+  test("a duplicate offer starts one transfer, and a new leader's offer replaces it", () => {
     world.hear({ type: "ask", id: 7 });
     world.hear({ type: "ask", id: 7 });
     expect(world.sent).toEqual([{ type: "granted", id: 7, chunks: 0 }]);
@@ -413,7 +413,7 @@ describe("receiving", () => {
     expect(world.count("granted")).toBe(2);
   });
 
-  test("rows may take long to be written, and to be switched in: the sender is told that the receiver is there", () => {
+  test("the receiver sends keepalives while its rows are being written and installed", () => {
     const slow = 3 * SNAPSHOT_STALL_TICKS;
     world.hear({ type: "ask", id: 7 });
     world.hear({ type: "chunk", id: 7, sequence: 0, bytes: new Uint8Array(1) });
@@ -430,7 +430,7 @@ describe("receiving", () => {
     expect(world.sent.at(-1)).toEqual({ type: "installed", id: 7 });
   });
 
-  test("a sender that works says so, and one that falls silent is given up", () => {
+  test("a working sender sends keepalives, and a silent one times out", () => {
     world.hear({ type: "ask", id: 7 });
     world.tick(SNAPSHOT_STALL_TICKS - 1);
     world.hear({ type: "alive", id: 7 });
@@ -440,14 +440,14 @@ describe("receiving", () => {
     expect(world.count("refused")).toBe(1);
   });
 
-  test("an engine that never writes does not keep the node's turn for ever", () => {
+  test("an engine that never writes does not hold the node's transfer slot for ever", () => {
     world.hear({ type: "ask", id: 7 });
     world.hear({ type: "chunk", id: 7, sequence: 0, bytes: new Uint8Array(1) });
     world.tick(SNAPSHOT_WORK_TICKS_MAX);
     expect(world.stages).toEqual([{ dropped: false, kept: true }]);
   });
 
-  test("once the core has the snapshot, nothing that its sender says takes the rows away", () => {
+  test("once the Raft core has the snapshot, no message from the sender discards the rows", () => {
     const late: TransferMessage[] = [
       { type: "chunk", id: 7, sequence: 0, bytes: new Uint8Array(1) },
       { type: "end", id: 7, chunks: 9 },

@@ -2,7 +2,7 @@ import fc from "fast-check";
 import { expect, test } from "vitest";
 import { isBefore, type QueuedClient, WaitQueue } from "./wait-queue.ts";
 
-test("whoever comes and goes, the queue has the first, the last and the sum of those who are there", () => {
+test("after any additions and removals, the queue has the right first client, last client and sum", () => {
   const all: QueuedClient[] = Array.from({ length: 1_000 }, (_, number) => ({
     sinceMs: (number * 7) % 100,
     number,

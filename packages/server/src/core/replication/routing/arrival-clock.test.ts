@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { ArrivalClock } from "./arrival-clock.ts";
 
-test("what comes before a pass has one moment, what comes later another; only who asks makes it look at the clock", () => {
+test("requests before one iteration share an arrival time, and the clock is read only on demand", () => {
   let looks = 0;
   const clock = new ArrivalClock(() => {
     looks += 1;

@@ -95,7 +95,7 @@ test.each<[string, readonly Uint8Array[]]>([
   expect(refused).toMatchObject({ type: "error", kind: "ERR", text: expect.stringMatching(/announcement/) });
 });
 
-test("a refused request can neither run as what it was nor bring a session to the meta group", () => {
+test("a refused request can neither run nor create a session in the meta group", () => {
   const answers: [unknown, ForwardReply][] = [];
   const given = forward({ group: META_GROUP, origin: { session: 1, sequence: 1, ackedBelow: 1 } });
   const request = new ForwardedRequest(

@@ -133,7 +133,7 @@ test("the leader dies with writes applied but not answered: they are sent again 
   expect(replies.get("w3")).toEqual({ type: "integer", value: 3 });
 });
 
-test("a write that was lost on the way does not let later ones overtake it", () => {
+test("later writes do not overtake a write that was lost in transit", () => {
   write("w1");
   serve();
   serve();
@@ -147,7 +147,7 @@ test("a write that was lost on the way does not let later ones overtake it", () 
   expect(shard.applied).toEqual(["w1", "w2", "w3"]);
 });
 
-test("given back by a node that no longer leads, writes wait for the next leader", () => {
+test("writes that a deposed leader returns wait for the next leader", () => {
   write("w1");
   serve();
   leader = undefined;
@@ -172,7 +172,7 @@ test("a late answer to an earlier attempt does not answer twice", () => {
   expect(replies.size).toBe(1);
 });
 
-test("without a leader: what was never sent is CLUSTERDOWN, what was sent is INDETERMINATE, each after its time", () => {
+test("without a leader, unsent writes time out with CLUSTERDOWN and sent writes with INDETERMINATE", () => {
   write("sent");
   serve();
   sent.splice(0);
@@ -189,7 +189,7 @@ test("without a leader: what was never sent is CLUSTERDOWN, what was sent is IND
   expect(replies.get("unsent")).toMatchObject({ kind: "CLUSTERDOWN" });
 });
 
-test("a leader that is known but never opens a session: its writes are CLUSTERDOWN in time, and cost one question", () => {
+test("if a leader never opens a session, its writes time out with CLUSTERDOWN after one request", () => {
   write("w1");
   write("w2");
   for (now = 0; now < REQUEST_MS_MAX; now += FORWARD_RETRY_MS) out.tick();
@@ -207,7 +207,7 @@ test("a leader that is known but never opens a session: its writes are CLUSTERDO
   expect(shard.applied).toEqual(["young"]);
 });
 
-test("a session that the shard has dropped: what may have run in it is INDETERMINATE, later writes run in a new one", () => {
+test("if the shard has dropped a session, writes that may have run are INDETERMINATE and later writes use a new one", () => {
   write("w1");
   serve();
   applySilently(1);
@@ -233,7 +233,7 @@ test("a first attempt that is refused for its session runs in a new one", () => 
   expect(replies.get("w1")).toEqual({ type: "integer", value: 1 });
 });
 
-test("writes that leave together in a session that was dropped for being idle all run, in their order, in a new one", () => {
+test("writes that are sent together in an expired session all run, in order, in a new one", () => {
   write("w1");
   serve();
   serve();
@@ -264,7 +264,7 @@ function read(name: string, to: NodeId = A, retried: () => void = () => {}): voi
 const sentNames = (): string[] => sent.map(({ forward }) => utf8(forward.args[0]!));
 const namesOf = (items: readonly Rerouted[]): string[] => items.map(({ args }) => utf8(args[0]!));
 
-test("reads whose leader is lost find another way, in their order", () => {
+test("reads whose leader is lost are rerouted in order", () => {
   read("r1");
   read("r2");
   read("r3");
@@ -276,7 +276,7 @@ test("reads whose leader is lost find another way, in their order", () => {
   expect([...replies.keys()]).toEqual(["r2"]);
 });
 
-test("a write with its client's own number is not sent elsewhere by the node: nobody knows whether it took effect", () => {
+test("the node does not resend a write with a client's sequence number, because its outcome is unknown", () => {
   const replies: Reply[] = [];
   const origin = { session: 8192, sequence: 2, ackedBelow: 2 };
   const complete = (reply: Reply): void => void replies.push(reply);
@@ -306,7 +306,7 @@ test("a read that is lost on a link is sent again soon, but not for ever", () =>
   expect(out.inFlight).toBe(0);
 });
 
-test("a leader that is slow to answer reads has its first answer taken, and later ones ignored", () => {
+test("the first reply of a slow leader to a read is used, and later replies are ignored", () => {
   const told: string[] = [];
   const retried = (): void => void told.push("retried");
   read("r1", A, retried);
@@ -326,7 +326,7 @@ test("a leader that is slow to answer reads has its first answer taken, and late
   expect(replies.size).toBe(0);
 });
 
-test("reads that wait for their turn are not sent again; one that younger ones have overtaken is", () => {
+test("reads that are queued at the leader are not resent, unless later reads have overtaken them", () => {
   for (let n = 0; n < 4; n += 1) read(`r${n}`);
   // A leader that answers one read in almost the time after which silence counts as loss; the answer to r1 gets lost.
   for (const answered of [0, 2]) {
@@ -345,7 +345,7 @@ test("reads that wait for their turn are not sent again; one that younger ones h
   expect([...replies.keys()]).toEqual(["r0", "r2", "young", "younger"]);
 });
 
-test("a read whose reply nobody has room for goes back to its client; one of another kind is tried again", () => {
+test("a read whose reply is too large to buffer is returned to its client, and other reads are retried", () => {
   const args = [utf8Bytes("k")];
   const postponed: number[] = [];
   const common = { spec: SPEC, args, slot: slot(1), redirect: false, stale: false, complete: () => {} };
@@ -359,7 +359,7 @@ test("a read whose reply nobody has room for goes back to its client; one of ano
   expect(out.inFlight).toBe(0);
 });
 
-test("reads that are given back go to the router together, once a pass, in the order in which they came back", () => {
+test("returned reads go to the router together, once per iteration, in the order of their return", () => {
   for (let n = 0; n < 3; n += 1) read(`r${n}`);
   for (const { forward } of sent) out.onReply({ id: forward.id, reply: undefined });
   expect(requeued).toEqual([]);
@@ -369,7 +369,7 @@ test("reads that are given back go to the router together, once a pass, in the o
   expect(requeued).toHaveLength(3);
 });
 
-test("when the leader changes, reads under way to the old one do not wait for it", () => {
+test("when the leader changes, reads in flight to the old leader are rerouted at once", () => {
   read("r1");
   out.retarget(GROUP);
   expect(requeued).toEqual([]);
@@ -378,7 +378,7 @@ test("when the leader changes, reads under way to the old one do not wait for it
   expect(namesOf(requeued)).toEqual(["r1"]);
 });
 
-test("a read that the leader had to try again says so before its reply", () => {
+test("a read that the leader had to retry reports that before its reply", () => {
   const args = [utf8Bytes("k")];
   const told: string[] = [];
   const request: Request = {
@@ -395,7 +395,7 @@ test("a read that the leader had to try again says so before its reply", () => {
   expect(told).toEqual(["retried", "complete"]);
 });
 
-test("a session's opening that is lost on the way is sent again", () => {
+test("a lost request to open a session is sent again", () => {
   write("w1");
   sent.splice(0);
   now = FORWARD_RETRY_MS;
@@ -405,7 +405,7 @@ test("a session's opening that is lost on the way is sent again", () => {
   expect(replies.get("w1")).toEqual({ type: "integer", value: 1 });
 });
 
-test("a write whose answer was lost is sent again and answered with what became of it", () => {
+test("a write whose reply was lost is sent again and gets its original reply", () => {
   write("w1");
   serve();
   applySilently(1);
@@ -416,7 +416,7 @@ test("a write whose answer was lost is sent again and answered with what became 
   expect(replies.get("w1")).toEqual({ type: "integer", value: 1 });
 });
 
-test("a leader that takes longer than the time of a retry: the answer to the first attempt is taken", () => {
+test("if the leader is slower than the retry interval, the reply to the first attempt is used", () => {
   write("w1");
   const opening = sent[0]!.forward;
   for (now = 0; now <= FORWARD_RETRY_MS; now += FORWARD_RETRY_MS) out.tick();
@@ -445,7 +445,7 @@ test("a write that every leader gave back had no effect, however often it was se
   expect(kinds()).toEqual(["CLUSTERDOWN"]);
 });
 
-test("a write whose answer was lost is asked for again although others are answered", () => {
+test("a write whose reply was lost is sent again although other writes are answered", () => {
   write("first");
   serve();
   applySilently(1);
@@ -461,7 +461,7 @@ test("a write whose answer was lost is asked for again although others are answe
   expect(new Set(kinds())).toEqual(new Set(["integer"]));
 });
 
-test("a leader that does not know the outcome is asked again; those behind it do not wait for ever", () => {
+test("a write with an unknown outcome is sent again, and later writes do not wait for ever", () => {
   write("w1");
   serve();
   write("w2");
@@ -475,7 +475,7 @@ test("a leader that does not know the outcome is asked again; those behind it do
   expect(kinds()).toEqual(["integer", "integer"]);
 });
 
-test("what is held is bounded, and released when it is answered or refused", () => {
+test("the memory of pending requests is bounded, and is released when they are answered or refused", () => {
   for (let i = 1; i < FORWARDS_INFLIGHT_MAX; i += 1) write(`w${i}`);
   expect(out.full).toBe(false);
   write("last");

@@ -59,7 +59,7 @@ beforeEach(() => {
 const answer = (to: NodeId, id: number, size: number, repeatable = true): void =>
   answers.send(to, { id, reply: { type: "bulk", bytes: bytes.subarray(0, size) } }, repeatable);
 
-test("answers that a link has room for leave at once", () => {
+test("replies are sent at once if the link has capacity", () => {
   for (let id = 1; id <= 7; id += 1) answer(SLOW, id, MIB);
   expect(answers.heldBytes).toBe(0);
   expect(links.take(SLOW)).toEqual([1, 2, 3, 4, 5, 6, 7]);
@@ -67,7 +67,7 @@ test("answers that a link has room for leave at once", () => {
   expect(links.flushes).toBe(0);
 });
 
-test("large answers wait in their order, and Raft's messages have little before them", () => {
+test("large replies queue in order, so that Raft messages are not delayed much", () => {
   for (let id = 1; id <= 20; id += 1) answer(SLOW, id, MIB);
   answer(OTHER, 22, MIB);
   expect(links.queuedBytes(SLOW)).toBeLessThanOrEqual(REPLIES_QUEUE_BYTES_MAX);
@@ -77,7 +77,7 @@ test("large answers wait in their order, and Raft's messages have little before 
   expect(links.take(SLOW)).toEqual([30]);
 });
 
-test("small answers do not wait for large ones, but for room", () => {
+test("small replies do not queue behind large ones, but wait for capacity", () => {
   for (let id = 1; id <= 20; id += 1) answer(SLOW, id, MIB);
   answer(SLOW, 21, 1);
   expect(links.take(SLOW)).toEqual([1, 2, 3, 4, 5, 6, 7, 8, 21]);
@@ -90,7 +90,7 @@ test("small answers do not wait for large ones, but for room", () => {
   expect(arrived.filter((id) => id < 100)).toEqual(Array.from({ length: 12 }, (_, n) => 9 + n));
 });
 
-test("small answers without end do not keep a large one waiting for ever", () => {
+test("a steady stream of small replies does not starve a large one", () => {
   const small = REPLY_LARGE_BYTES_MIN / 2;
   answer(SLOW, 1, VALUE_BYTES_MAX);
   answer(SLOW, 2, VALUE_BYTES_MAX);
@@ -117,7 +117,7 @@ function drain(): number[] {
   return arrived.concat(links.take(SLOW));
 }
 
-test("the largest value leaves when nothing is before it", () => {
+test("a value of the maximum size is sent once the link's queue is empty", () => {
   answer(SLOW, 1, VALUE_BYTES_MAX);
   expect(answers.heldBytes).toBe(0);
   answer(SLOW, 2, VALUE_BYTES_MAX);
@@ -127,7 +127,7 @@ test("the largest value leaves when nothing is before it", () => {
   expect(links.take(SLOW)).toEqual([2]);
 });
 
-test("a read whose reply would be too much to hold is told so in its turn; other answers are lost and counted", () => {
+test("a read whose reply is too large to queue is told so in order; other replies are dropped and counted", () => {
   const held = Math.floor(REPLIES_HELD_BYTES_MAX / VALUE_BYTES_MAX) - 1;
   // The first one leaves at once.
   for (let id = 1; id <= 1 + held; id += 1) answer(SLOW, id, VALUE_BYTES_MAX);
@@ -138,7 +138,7 @@ test("a read whose reply would be too much to hold is told so in its turn; other
   expect(drain()).toEqual([...Array.from({ length: 1 + held }, (_, n) => n + 1), -50]);
 });
 
-test("a link that ends takes what waits for it along", () => {
+test("closing a link drops its queued replies", () => {
   for (let id = 1; id <= 5; id += 1) answer(SLOW, id, VALUE_BYTES_MAX);
   answers.onLinkDown(SLOW);
   expect(answers.heldBytes).toBe(0);

@@ -156,7 +156,7 @@ test("what this node forwarded to itself does not queue behind requests that wai
   expect(replica!.given).toEqual(["own", "waits"]);
 });
 
-test("what this node forwarded to itself is given back when it does not lead, or cannot take more now", () => {
+test("a request that this node forwarded to itself is returned if the node is not the leader or is overloaded", () => {
   replica!.accepts = false;
   routeOwn(own("no room"));
   replica!.leads = false;
@@ -170,7 +170,7 @@ test("what this node forwarded to itself is given back when it does not lead, or
   expect(forwarded).toEqual([]);
 });
 
-test("a leader refuses a client's command at once, one of a session by a proposal in its place", () => {
+test("a leader refuses a client's command at once, and a session's command by proposing a refusal", () => {
   eligibility.diskFull = true;
   route(client("direct"));
   expect(done).toEqual(["direct MISCONF"]);
@@ -198,7 +198,7 @@ test("a write that older replicas would stop at waits for the shard's level, als
   expect(replica!.given).toEqual(["known", "read", "new"]);
 });
 
-test("who is refused for the level is told at once what stands in its way, and after its time if nothing is known to", () => {
+test("a command that needs a higher level fails at once if the obstacle is known, and otherwise at its timeout", () => {
   const texts: string[] = [];
   const complete = (reply: Reply): void => void texts.push(reply.type === "error" ? reply.text : reply.type);
   replica!.level = LEVEL_NEWEST - 1;
@@ -223,7 +223,7 @@ test("such a write waits while the level is about to rise, as in a new cluster",
   expect(replica!.given).toEqual(["write"]);
 });
 
-test("only the leader refuses: elsewhere a command finds its way", () => {
+test("only the leader refuses a command; other nodes forward it", () => {
   eligibility.diskFull = true;
   replica!.leads = false;
   remote = OTHER;
@@ -231,7 +231,7 @@ test("only the leader refuses: elsewhere a command finds its way", () => {
   expect(forwarded).toEqual(["w1"]);
 });
 
-test("what comes back goes before what waits, in its order, and reads are told that they are tried again", () => {
+test("returned requests go before queued ones, in order, and reads are told that they are retried", () => {
   replica!.leads = false;
   route(client("later"));
   const items = [client("r1", GET), client("r2", GET)].map((request) => ({
@@ -247,7 +247,7 @@ test("what comes back goes before what waits, in its order, and reads are told t
   expect(router.waiting).toBe(0);
 });
 
-test("without a leader a request is refused after its time, counted from when it first came", () => {
+test("without a leader a request times out, counted from its first arrival", () => {
   replica!.leads = false;
   now = 1_000;
   route(client("young"));
@@ -259,7 +259,7 @@ test("without a leader a request is refused after its time, counted from when it
   expect(router.waiting).toBe(1);
 });
 
-test("a request that found no room in its time is told so, and not that nobody leads", () => {
+test("a request that times out for lack of capacity reports that, and not a missing leader", () => {
   const texts: string[] = [];
   const complete = (reply: Reply): void => void texts.push(reply.type === "error" ? reply.text : reply.type);
   replica!.accepts = false;
@@ -273,7 +273,7 @@ test("a request that found no room in its time is told so, and not that nobody l
   expect(texts).toEqual(["The shard's leader has too much to do", "The shard has no leader"]);
 });
 
-test("a read that waits for its way is as old as when it came", () => {
+test("a read that waits for a route keeps its arrival time", () => {
   replica!.accepts = false;
   now = 1_000;
   route(client("waits", GET));
@@ -285,7 +285,7 @@ test("a read that waits for its way is as old as when it came", () => {
   expect(replica!.arrivedMs).toEqual([1_000, 1_500]);
 });
 
-test("reads of READONLY connections wait here, in order, while the replica has no room for them", () => {
+test("reads of READONLY connections wait here, in order, while the replica is at its limit", () => {
   replica!.leads = false;
   replica!.hasRoomForReads = false;
   remote = OTHER;
@@ -299,7 +299,7 @@ test("reads of READONLY connections wait here, in order, while the replica has n
   expect(forwarded).toEqual([]);
 });
 
-test("a shard whose only replica does not serve says why at once; with others the request goes there", () => {
+test("a shard whose only replica does not serve reports why at once; otherwise the request goes to another replica", () => {
   replica!.leads = false;
   replica!.serves = false;
   remote = OTHER;
@@ -312,7 +312,7 @@ test("a shard whose only replica does not serve says why at once; with others th
   expect(forwarded).toEqual(["w1"]);
 });
 
-test("a write stays behind those of its shard that run in the session, whoever leads by now", () => {
+test("a write stays behind its shard's writes in the session, even after a leader change", () => {
   busy = true;
   route(client("w1"));
   expect(replica!.given).toEqual([]);
@@ -325,7 +325,7 @@ test("a write stays behind those of its shard that run in the session, whoever l
   expect(replica!.given).toEqual(["w2"]);
 });
 
-test("writes wait until it is known what became of those that were proposed here; redirected clients and reads do not", () => {
+test("writes wait for the outcome of locally proposed writes; redirected clients and reads do not", () => {
   replica!.leads = false;
   replica!.hasWritesInDoubt = true;
   remote = OTHER;

@@ -124,7 +124,7 @@ test("a sequence number that is reused for another kind of write gives an error"
   }
 });
 
-test("an attempt with an unknown outcome stays unknown when the session has ended since", async () => {
+test("an attempt with an unknown outcome stays unknown if the session has since expired", async () => {
   const world = await World.start();
   const once = { session: await world.session(), number: 1, done_below: 1 };
   const gone = errorReply("SESSIONUNKNOWN", "session 102 is not open here");
@@ -134,7 +134,7 @@ test("an attempt with an unknown outcome stays unknown when the session has ende
   await expect(write()).rejects.toMatchObject({ code: status.UNKNOWN });
 });
 
-test("at the deadline a numbered write is unknown, also when the shard has no leader: it may have reached the last one", async () => {
+test("a numbered write has an unknown outcome at its deadline, even without a leader, because the last leader may have it", async () => {
   const world = await World.start();
   const once = { session: await world.session(), number: 1, done_below: 1 };
   world.replies.push(...Array.from({ length: 100 }, () => errorReply("CLUSTERDOWN", "The shard has no leader")));
@@ -146,7 +146,7 @@ test("at the deadline a numbered write is unknown, also when the shard has no le
   expect(await world.client.call("Increment", { ...write, once }, { deadline })).toEqual({ value: "1" });
 });
 
-test("a shard that cannot be reached is left out; one that refuses the session ends it everywhere", async () => {
+test("an unreachable shard is skipped; if a shard refuses the session, it is closed on all shards", async () => {
   const world = await World.start();
   world.openingAnswers[2] = errorReply("CLUSTERDOWN", "The shard has no leader");
   const once = { session: await world.session(), number: 1, done_below: 1 };

@@ -31,7 +31,7 @@ async function serve(node: FakeNode, options: CallOptions = {}): Promise<SherdCl
 const bytes = (text: string): Buffer => Buffer.from(text, "latin1");
 const key = bytes("k\xff\0");
 
-test("get, put, delete, increment: any bytes, and what was there", async () => {
+test("get, put, delete and increment accept any bytes and return the previous state", async () => {
   const client = await serve(new FakeNode());
   expect(await client.call("Get", { key })).toEqual({ found: false, value: bytes("") });
   expect(await client.call("Put", { key, value: bytes("\xfe") })).toEqual({ stored: true });
@@ -42,7 +42,7 @@ test("get, put, delete, increment: any bytes, and what was there", async () => {
   expect(await client.call("Increment", { key, by: -3 })).toEqual({ value: "9007199254740990" });
 });
 
-test("put only if the key is there or is not, and for how long", async () => {
+test("put supports conditions on the key's existence, and a TTL", async () => {
   const node = new FakeNode();
   const client = await serve(node);
   const value = bytes("v");
@@ -55,7 +55,7 @@ test("put only if the key is there or is not, and for how long", async () => {
   await expect(client.call("Put", { key, value, only_if: 9 })).rejects.toMatchObject({ code: status.INVALID_ARGUMENT });
 });
 
-test("any command, with the keys of several shards, and what it answers", async () => {
+test("any command can be run, also with keys of several shards, and returns its reply", async () => {
   const client = await serve(new FakeNode({ shards: 3 }));
   const run = async (...words: string[]) => (await client.call("Command", { words: words.map(bytes) }))["value"];
   const data = (text: string) => ({ data: bytes(text) });

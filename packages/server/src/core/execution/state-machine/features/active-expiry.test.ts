@@ -109,7 +109,7 @@ beforeEach(() => {
   world = new World();
 });
 
-test("a leader removes what has ended by its clock, and nothing else", () => {
+test("a leader deletes the keys that have expired by its clock, and no others", () => {
   world.add(["gone", 999_000], ["now", 1_000_000], ["later", 1_000_001]);
   expect(world.tick(EXPIRY_SWEEP_MS)).toEqual(["gone", "now"]);
   world.applied();
@@ -118,7 +118,7 @@ test("a leader removes what has ended by its clock, and nothing else", () => {
   expect(world.tick(1)).toEqual(["later"]);
 });
 
-test("where no key ends, the store is not asked", () => {
+test("the store is not scanned if no key has a TTL", () => {
   world.counts.expiring = 0;
   world.tick(EXPIRY_SWEEP_MS);
   expect(world.asked).toEqual([]);
@@ -131,7 +131,7 @@ test("a follower removes nothing", () => {
   expect(world.asked).toEqual([]);
 });
 
-test("many that end at once are removed in batches, one at a time", () => {
+test("many keys that expire together are deleted in batches, one batch at a time", () => {
   world.add(...Array.from({ length: 2 * EXPIRY_BATCH_KEYS + 1 }, (_, n): [string, number] => [`k${n}`, 1]));
   const sizes: number[] = [];
   for (let batch = 0; batch < 3; batch += 1) {
@@ -142,7 +142,7 @@ test("many that end at once are removed in batches, one at a time", () => {
   expect(sizes).toEqual([EXPIRY_BATCH_KEYS, EXPIRY_BATCH_KEYS, 1]);
 });
 
-test("a sweep begins at the log time that the one before saw flushed; now and then at the first moment", () => {
+test("a sweep starts at the flushed log time of the previous sweep, and occasionally at time 0", () => {
   world.expiry.flushed(500);
   world.tick(EXPIRY_SWEEP_MS);
   world.expiry.flushed(600);
@@ -153,7 +153,7 @@ test("a sweep begins at the log time that the one before saw flushed; now and th
   expect(world.asked.at(-1)).toBe(0);
 });
 
-test("what could not be removed is looked for again", () => {
+test("a key that could not be deleted is found again", () => {
   world.expiry.flushed(500);
   world.add(["lost", 1], ["refused", 2]);
   expect(world.tick(EXPIRY_SWEEP_MS)).toEqual(["lost", "refused"]);
@@ -162,7 +162,7 @@ test("what could not be removed is looked for again", () => {
   expect(world.tick(EXPIRY_SWEEP_MS)).toEqual(["lost", "refused"]);
 });
 
-test("who leads again begins anew, and hears nothing of what was asked before", () => {
+test("a re-elected leader starts over, and ignores the results of its earlier scans", () => {
   world.expiry.flushed(500);
   world.add(["gone", 1]);
   world.tick(EXPIRY_SWEEP_MS);
@@ -185,7 +185,7 @@ test("rows are in memory before their removal is proposed, and stay there until 
   expect(world.pinned).toBe(0);
 });
 
-test("rows that arrive after the leadership has ended are let go", () => {
+test("rows that arrive after the leadership is lost are unpinned", () => {
   world.rowsArrive = false;
   world.add(["a", 1]);
   world.tick(EXPIRY_SWEEP_MS);
@@ -194,7 +194,7 @@ test("rows that arrive after the leadership has ended are let go", () => {
   expect([world.tick(0), world.pinned]).toEqual([[], 0]);
 });
 
-test("what was proposed by a leader of before keeps its rows until it is answered", () => {
+test("a former leader's proposal keeps its rows pinned until it is answered", () => {
   world.add(["a", 1]);
   world.tick(EXPIRY_SWEEP_MS);
   world.expiry.leadershipLost();
@@ -203,7 +203,7 @@ test("what was proposed by a leader of before keeps its rows until it is answere
   expect(world.pinned).toBe(0);
 });
 
-test("members of values are removed some at a time, with their pages in memory, until none is left", () => {
+test("expired fields are deleted in batches, with their pages in memory, until none is left", () => {
   const members = new World(undefined, "members");
   members.add(["a", 1], ["b", 2], ["c", 3]);
   members.pages.push("leaf");
@@ -220,7 +220,7 @@ test("members of values are removed some at a time, with their pages in memory, 
   expect(members.proposed[0]?.args[1]).toEqual(encodeFieldsMax(EXPIRY_BATCH_FIELDS));
 });
 
-describe("the gate admits a batch like any write that costs much", () => {
+describe("a batch passes admission control like any expensive write", () => {
   /** Of the same node. */
   let other: World;
   beforeEach(() => {
@@ -235,7 +235,7 @@ describe("the gate admits a batch like any write that costs much", () => {
     return other.tick(0);
   };
 
-  test("one shard after the other, and while others ask for something with a rest in between", () => {
+  test("shards are swept one at a time, with pauses under foreground load", () => {
     expect(pass()).toEqual([]);
     world.admission.foregroundLoad.reads = SMALL_REQUESTS_MIN;
     world.admission.foregroundLoad.tick(world.nowMs);
@@ -246,7 +246,7 @@ describe("the gate admits a batch like any write that costs much", () => {
     expect(other.pinned).toBe(1);
   });
 
-  test("who does not lead any more lets go of what waits", () => {
+  test("a deposed leader releases its queued batch", () => {
     other.expiry.leadershipLost();
     expect(other.pinned).toBe(0);
     world.applied();
@@ -254,7 +254,7 @@ describe("the gate admits a batch like any write that costs much", () => {
     expect(pass()).toEqual([]);
   });
 
-  test("keys that ended long ago do not wait: more end than are removed otherwise", () => {
+  test("keys that expired long ago are deleted without pauses, so that the backlog cannot grow", () => {
     const late = new World(world.admission);
     late.add(["c", late.clockMs - EXPIRY_LATE_MS - 1]);
     expect(late.tick(EXPIRY_SWEEP_MS)).toEqual(["c"]);
