@@ -1,6 +1,6 @@
 import { keySlot, type RespValue, textSlot } from "./protocol/index.ts";
 
-/** A key of up to 1 KiB. A string is encoded as UTF-8. */
+/** A key of up to 16 KiB. A string is encoded as UTF-8. */
 export type Key = string | Uint8Array;
 
 const encoder = new TextEncoder();

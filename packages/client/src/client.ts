@@ -30,7 +30,7 @@ const nothing = (): void => {};
  *
  * Methods can be called concurrently. Calls made in the same event-loop iteration are pipelined. Reads are
  * linearizable, except `getStale`. The client retries a write whose reply is lost, and the shard deduplicates the
- * retries, so a write takes effect at most once. Keys can be up to 1 KiB long, and values up to 8 MiB.
+ * retries, so a write takes effect at most once. Keys can be up to 16 KiB long, and values up to 128 MiB.
  *
  * A call that fails rejects with a `ClientError`, whose `mayHaveHappened` says whether a write may have taken effect:
  * - `Unavailable` or `Timeout`: the call's timeout (15 seconds by default) elapsed.
@@ -85,7 +85,7 @@ export class Client<V = string> implements AsyncDisposable {
   /**
    * Sets the value of a key (SET). Any previous value and TTL are replaced.
    *
-   * @throws `TooLarge` if the key is longer than 1 KiB or the value is longer than 8 MiB.
+   * @throws `TooLarge` if the key is longer than 16 KiB or the value is longer than 128 MiB.
    * @throws `RangeError`, synchronously, if `ttlMs` is less than 1.
    * @example
    * ```ts

@@ -1,7 +1,15 @@
 import { connect, type Socket } from "node:net";
 import { type ConnectionOptions, connect as connectTls } from "node:tls";
 import { ClientError, type Outcome } from "./errors.ts";
-import { CONNECT_TIMEOUT_MS, INFLIGHT_MAX, REPLY_TIMEOUT_MS, UNSENT_BYTES_MAX } from "./limits.ts";
+import {
+  CONNECT_TIMEOUT_MS,
+  INFLIGHT_MAX,
+  LARGE_WRITE_BYTES,
+  LARGE_WRITE_EXTRA_MS,
+  LARGE_WRITE_EXTRA_MS_MAX,
+  REPLY_TIMEOUT_MS,
+  UNSENT_BYTES_MAX,
+} from "./limits.ts";
 import {
   encodeCommand,
   RespError,
@@ -35,7 +43,7 @@ export interface RespConnectionOptions {
   readonly connectTimeoutMs?: number;
   /**
    * The connection closes if commands are in flight and no reply arrives for this many milliseconds. The default is
-   * 15,000.
+   * 15,000. Commands of 1 MiB or more get one extra second per MiB, up to a minute.
    */
   readonly replyTimeoutMs?: number;
   /** Maximum number of commands in flight. Further commands fail with SHERD_CLIENT_BUSY. The default is 4,096. */
@@ -96,6 +104,8 @@ export class RespConnection {
   #unflushedBytes = 0;
   #flushScheduled = false;
   #lastReplyMs = 0;
+  /** The reply timeout starts no earlier than this, because a large command takes time to send and to replicate. */
+  #largeWriteUntilMs = 0;
   #replyTimer: NodeJS.Timeout | undefined;
   readonly #connectTimer: NodeJS.Timeout;
   readonly #openWaiters: { resolve: () => void; reject: (error: ClientError) => void }[] = [];
@@ -212,8 +222,9 @@ export class RespConnection {
     }
     const unsent = this.#unflushedBytes + this.#socket.writableLength;
     const { inflight } = this;
-    // When the send buffer is empty, a command of any size is accepted. Otherwise an oversized one could never be sent.
-    if (inflight + commands <= this.#inflightMax && (unsent === 0 || unsent + bytes <= this.#unsentBytesMax)) return;
+    // A command or a group that exceeds a limit by itself is accepted when there is room, or it could never be sent.
+    const counted = commands > this.#inflightMax ? 1 : commands;
+    if (inflight + counted <= this.#inflightMax && (unsent === 0 || unsent + bytes <= this.#unsentBytesMax)) return;
     return this.#error("SHERD_CLIENT_BUSY", `${inflight} commands are in flight and ${unsent} bytes are unsent.`);
   }
 
@@ -292,6 +303,9 @@ export class RespConnection {
     this.#unflushed = [];
     this.#unflushedBytes = 0;
     this.#socket.write(bytes);
+    if (bytes.length < LARGE_WRITE_BYTES) return;
+    const extraMs = Math.min((bytes.length / LARGE_WRITE_BYTES) * LARGE_WRITE_EXTRA_MS, LARGE_WRITE_EXTRA_MS_MAX);
+    this.#largeWriteUntilMs = Math.max(this.#largeWriteUntilMs, performance.now() + extraMs);
   }
 
   #read(chunk: Uint8Array): void {
@@ -304,8 +318,9 @@ export class RespConnection {
       this.#closeWith(this.#error("SHERD_CLIENT_PROTOCOL", `${this.#name}: ${error.message}.`, "unknown", error));
       return;
     }
+    // A large reply that is still arriving also shows that the node is alive.
+    if (replies.length > 0 || chunk.length === READ_BUFFER_BYTES) this.#lastReplyMs = performance.now();
     if (replies.length === 0) return;
-    this.#lastReplyMs = performance.now();
     for (const reply of replies) {
       if (reply instanceof RespPush) this.#options.onPush?.(reply);
       else if (!this.#completeNext(reply)) return;
@@ -336,6 +351,7 @@ export class RespConnection {
 
   /** Starts the reply timeout. The connection has a single timer, because a timer costs more than a command. */
   #startReplyTimer(): void {
+    this.#largeWriteUntilMs = 0;
     this.#lastReplyMs = performance.now();
     this.#replyTimer ??= setTimeout(() => this.#checkReplyTimeout(), this.#replyTimeoutMs);
   }
@@ -343,7 +359,7 @@ export class RespConnection {
   #checkReplyTimeout(): void {
     this.#replyTimer = undefined;
     if (this.inflight === 0 || this.#state === "closed") return;
-    const leftMs = this.#lastReplyMs + this.#replyTimeoutMs - performance.now();
+    const leftMs = Math.max(this.#lastReplyMs, this.#largeWriteUntilMs) + this.#replyTimeoutMs - performance.now();
     if (leftMs > 0) {
       this.#replyTimer = setTimeout(() => this.#checkReplyTimeout(), leftMs);
       return;

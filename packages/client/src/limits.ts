@@ -9,9 +9,13 @@ export const CONNECT_TIMEOUT_MS = 5_000;
  * a request while there is no leader (3 s) and two elections, so a timeout means that the node or the network is down.
  */
 export const REPLY_TIMEOUT_MS = 15_000;
+/** For each MiB that is sent at once, the reply may take a second longer. A node allows a large command a minute. */
+export const LARGE_WRITE_BYTES: number = 1024 * 1024;
+export const LARGE_WRITE_EXTRA_MS = 1_000;
+export const LARGE_WRITE_EXTRA_MS_MAX = 60_000;
 /** Maximum commands in flight on one connection. A node stops reading from a connection at the same number. */
 export const INFLIGHT_MAX = 4_096;
-/** Maximum bytes in a connection's send buffer. This holds several values of the maximum size (8 MiB). */
+/** Maximum bytes in a connection's send buffer. A larger command is accepted when the buffer is empty. */
 export const UNSENT_BYTES_MAX: number = 64 * 1024 * 1024;
 /**
  * Redirections that a command follows before it backs off. More mean that the nodes temporarily disagree about a slot.
