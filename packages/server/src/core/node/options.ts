@@ -1,3 +1,4 @@
+import type { LargeRequestLimits } from "../base/index.ts";
 import type { Env, PeerLinks } from "../env/index.ts";
 import type { AdmissionLimits } from "../execution/admission/index.ts";
 import type { CommandSpec } from "../execution/commands/index.ts";
@@ -28,4 +29,6 @@ export interface NodeOptions {
   readonly shardLimits?: ShardLimits | undefined;
   /** Defaults to the production limits. */
   readonly admissionLimits?: AdmissionLimits | undefined;
+  /** Defaults to the production limits. */
+  readonly largeRequests?: LargeRequestLimits | undefined;
 }

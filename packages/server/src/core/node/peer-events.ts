@@ -119,6 +119,10 @@ export class PeerEvents implements PeerLinksHandler {
         return deps.broadcast.receive(message.published);
       case MessageTag.members:
         return deps.members.receive(message.members);
+      case MessageTag.part: {
+        const whole = deps.requests.largeMessages.receive(from, message.part);
+        return whole && this.onMessage(from, whole);
+      }
       default:
         return unreachable(message);
     }

@@ -1,4 +1,13 @@
-import { type GroupId, type Index, META_GROUP, type NodeId, type ReplicaId, type Slot, utf8 } from "../base/index.ts";
+import {
+  type GroupId,
+  type Index,
+  type LargeRequestLimits,
+  META_GROUP,
+  type NodeId,
+  type ReplicaId,
+  type Slot,
+  utf8,
+} from "../base/index.ts";
 import type { Env, PeerLinks } from "../env/index.ts";
 import type { AdmissionControl } from "../execution/admission/index.ts";
 import type { CommandSpec } from "../execution/commands/index.ts";
@@ -33,6 +42,7 @@ const SCRIPT_LOG_BYTES_MAX = 1_024;
 interface HostDependencies {
   readonly links: PeerLinks;
   readonly admission: AdmissionControl;
+  readonly largeRequests: LargeRequestLimits;
   readonly map: LocalMap;
   /** Only the host modifies these two maps, which have the same keys. Other components read them. */
   readonly replicas: Map<GroupId, Replica>;
@@ -54,6 +64,7 @@ export class ReplicaHost implements HostingNode {
   readonly log: Log;
   readonly store: Store;
   readonly admission: AdmissionControl;
+  readonly largeRequests: LargeRequestLimits;
   readonly transferLocks: TransferLocks = new TransferLocks();
   /** All shards on this node count into this. */
   readonly keyspaceCounts: KeyspaceStatistics = new KeyspaceStatistics();
@@ -69,6 +80,7 @@ export class ReplicaHost implements HostingNode {
     this.log = options.log;
     this.store = options.store;
     this.admission = deps.admission;
+    this.largeRequests = deps.largeRequests;
     this.#options = options;
     this.#deps = deps;
   }

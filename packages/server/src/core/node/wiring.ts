@@ -1,4 +1,11 @@
-import { type GroupId, META_GROUP, RateLimitedLog, type Slot } from "../base/index.ts";
+import {
+  type GroupId,
+  LARGE_REQUEST_LIMITS,
+  type LargeRequestLimits,
+  META_GROUP,
+  RateLimitedLog,
+  type Slot,
+} from "../base/index.ts";
 import { AdmissionControl } from "../execution/admission/index.ts";
 import type { CommandSpec } from "../execution/commands/index.ts";
 import { LeaderHints, Leadership } from "../replication/leadership/index.ts";
@@ -30,6 +37,7 @@ export interface NodeComponents {
   readonly replicas: ReadonlyMap<GroupId, Replica>;
   readonly warnings: RateLimitedLog;
   readonly admission: AdmissionControl;
+  readonly largeRequests: LargeRequestLimits;
   readonly writeCosts: WriteCosts;
   readonly progressCommand: CommandSpec;
   readonly bootstrapBarrier: BootstrapBarrier;
@@ -72,6 +80,7 @@ export function wireNode(options: NodeOptions): NodeComponents {
     warnings,
     admission,
     numbers,
+    largeRequests: options.largeRequests ?? LARGE_REQUEST_LIMITS,
   };
 
   const lookup = { shardOf: (slot: Slot) => map.shardOf(slot), replicaOf: (group: GroupId) => replicas.get(group) };

@@ -407,6 +407,8 @@ class PeerNetwork implements Peers, StreamOwner {
     if (link?.carrier !== stream) return;
     link.queue.drained();
     this.#pump(link);
+    // Large messages and replies wait outside the queue until it has room.
+    this.#env.requestIteration();
   }
 
   onBroken(stream: PeerStream, code: ErrorCode, detail: string): void {

@@ -92,13 +92,21 @@ export function decodeSequence(input: ByteReader, origin: Omit<CommandView, "opc
   if (!Number.isSafeInteger(origin.ackedBelow)) throw new ShortInput("The acknowledged sequence number is too large.");
 }
 
+/** This count announces a u32 count. Only forwarded commands need it, because such a command is logged in parts. */
+const MANY_ARGS = 0xffff;
+
 export function encodeCommandArgs(out: ByteWriter, args: readonly Uint8Array[]): void {
-  out.u16(args.length);
+  out.u16(Math.min(args.length, MANY_ARGS));
+  if (args.length >= MANY_ARGS) out.u32(args.length);
   for (let i = 0; i < args.length; i += 1) out.block(args[i] as Uint8Array);
 }
 
 export function decodeCommandArgs(input: ByteReader): Uint8Array[] {
-  const count = input.u16();
+  let count = input.u16();
+  if (count === MANY_ARGS) {
+    count = input.u32();
+    if (count * 4 > input.remaining) throw new ShortInput(`expected ${count} arguments in ${input.remaining} bytes`);
+  }
   const args = new Array<Uint8Array>(count);
   for (let i = 0; i < count; i += 1) args[i] = input.block();
   return args;

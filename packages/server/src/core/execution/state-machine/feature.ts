@@ -79,6 +79,9 @@ export interface JobServices {
 export interface JobReplica {
   /** The replica leads and has capacity for another request. */
   readonly accepts: boolean;
+  /** The replica is logging a large write in parts. */
+  readonly isStaging: boolean;
+  /** From format level 3 on a write may be large (see `isLargeRequest`). Later writes can overtake such a write. */
   submitWrite(request: InternalRequest, args: readonly Uint8Array[]): void;
 }
 

@@ -33,6 +33,7 @@ export {
   FAR_AHEAD,
   isSessionNumbers,
 } from "./client-sessions.ts";
+export { assembledBytesOf, CommandSplitter, decodeAssembledCommand, decodeCommandPart } from "./command-parts.ts";
 export {
   type CommandOrigin,
   type CommandView,
@@ -90,7 +91,7 @@ export type { KeyWatch } from "./key-watch.ts";
 export { KeylessStateMachine } from "./keyless-state-machine.ts";
 export { KeyspaceStatistics } from "./keyspace-statistics.ts";
 export { decodeLevel, encodeLevel, LevelState } from "./level-state.ts";
-export { Opcode } from "./opcodes.ts";
+export { isKeyRead, Opcode } from "./opcodes.ts";
 export { decodeReply, encodeReply } from "./reply.ts";
 export { COMMAND_LIMITS, type CommandLimits } from "./row-context.ts";
 export {

@@ -38,6 +38,7 @@ export const RAISE_LEVEL: CommandSpec = internal("level.raise", Opcode.level);
 export const COLLECT_PAGES: CommandSpec = internal("pages.collect", Opcode.collectPages);
 export const SWAP: CommandSpec = internal("swap", Opcode.swap, 0, 2);
 export const FLUSH: CommandSpec = internal("flush", Opcode.flush);
+export const DROP_STAGED: CommandSpec = internal("staged.drop", Opcode.dropStaged, 0, 3);
 
 /** The argument of EXPIRE_FIELDS that follows the key. */
 export function encodeFieldsMax(fields: number): Uint8Array {
@@ -81,6 +82,9 @@ const TRAITS: Readonly<Record<ShardOperation, OperationTraits>> = {
   refuse: LEADER_ONLY,
   level: LEADER_ONLY,
   collectPages: LEADER_ONLY,
+  stagePart: LEADER_ONLY,
+  runStaged: LEADER_ONLY,
+  dropStaged: LEADER_ONLY,
 };
 
 /** Turns a table by the names of operations into a look-up by opcode, which returns undefined for any other command. */

@@ -35,6 +35,12 @@ export const ShardOpcode = {
    * database.
    */
   flush: 0xff10,
+  /** Stores one part of a command that is too large for an entry. */
+  stagePart: 0xff20,
+  /** Runs the command whose parts have been stored, with this operation's slot and session. */
+  runStaged: 0xff21,
+  /** Deletes the parts of an abandoned command. */
+  dropStaged: 0xff22,
 } as const;
 
 export type ShardOperation = keyof typeof ShardOpcode;
@@ -53,7 +59,7 @@ const OtherOpcode = {
   replicationProgress: 0xff06,
   /** Asks the meta group for the version of the cluster map. */
   mapVersion: 0xff0d,
-  // Reads about the keys of a shard (`key-reads.ts`). They must keep the highest numbers.
+  // Reads about the keys of a shard (`key-reads.ts`).
   keyPage: 0xff11,
   shardKeys: 0xff12,
   slotKeys: 0xff13,
@@ -62,3 +68,6 @@ const OtherOpcode = {
 } as const;
 
 export const Opcode: typeof ShardOpcode & typeof OtherOpcode = { ...ShardOpcode, ...OtherOpcode };
+
+/** Whether the opcode is one of the reads in `key-reads.ts`. */
+export const isKeyRead = (opcode: number): boolean => opcode >= Opcode.keyPage && opcode <= Opcode.keyWait;

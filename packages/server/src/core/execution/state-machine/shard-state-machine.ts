@@ -15,11 +15,13 @@ import { expiryFeature } from "./features/expiry.ts";
 import { formatLevelFeature } from "./features/format-level.ts";
 import { pageGcFeature } from "./features/page-gc.ts";
 import { SessionFeature } from "./features/sessions.ts";
+import { StagingFeature } from "./features/staging.ts";
 import { byOpcode } from "./internal-commands.ts";
 import type { KeyWatch } from "./key-watch.ts";
 import { KeyspaceStatistics } from "./keyspace-statistics.ts";
 import { LevelState } from "./level-state.ts";
 import { APPLY_CLOCK_CHECK_BYTES, APPLY_COMMAND_BYTES, WARMED_FROM_KEYS } from "./limits.ts";
+import { Opcode } from "./opcodes.ts";
 import { Prefetcher } from "./prefetcher.ts";
 import { COMMAND_LIMITS, RowContext } from "./row-context.ts";
 import { ShardKeyspace } from "./shard-keyspace.ts";
@@ -34,6 +36,7 @@ type CommandOf = (opcode: number) => CommandSpec | undefined;
 interface Features {
   readonly all: readonly ShardFeature[];
   readonly sessions: SessionFeature;
+  readonly staging: StagingFeature;
   readonly operationOf: (opcode: number) => OperationHandler | undefined;
 }
 
@@ -48,6 +51,7 @@ const mergedOperations = <Feature extends ShardFeature>(
 /** The list of a shard's features. It does not compile unless every operation in `ShardOpcode` has a handler. */
 function featuresOf(state: CommandState, texts: ScriptTexts, limits: ShardLimits): Features {
   const sessions = new SessionFeature(state, state.level, limits);
+  const staging = new StagingFeature(state);
   const scripts: ShardFeature = { operations: {}, save: ({ put, remove }) => texts.writeChanges(put, remove) };
   const all = [
     sessions,
@@ -55,9 +59,10 @@ function featuresOf(state: CommandState, texts: ScriptTexts, limits: ShardLimits
     databaseFeature(state, state.databases),
     expiryFeature(state),
     pageGcFeature(state),
+    staging,
     scripts,
   ] as const;
-  return { all, sessions, operationOf: byOpcode(mergedOperations(all)) };
+  return { all, sessions, staging, operationOf: byOpcode(mergedOperations(all)) };
 }
 
 /**
@@ -201,8 +206,10 @@ export class ShardStateMachine implements StateMachine {
     const { applied, context, prefetcher } = this.#state;
     const decoder = this.#decoder;
     const runner = this.#runner;
+    const { staging } = this.#features;
     for (let warmed = 0; this.#hasNextCommand; warmed -= 1) {
       if (warmed <= 0) warmed = prefetcher.warmCpuCacheForEntry(decoder);
+      if (decoder.command.opcode === Opcode.runStaged) staging.resolve(decoder.command);
       const reply = this.#runGuarded(decoder.command, entry);
       if (reply === NOT_RESIDENT) {
         if (runner.transactions.isWithin) return NO_ROWS;
@@ -213,6 +220,7 @@ export class ShardStateMachine implements StateMachine {
       if (replies !== undefined) replies.reply(applied.commandsApplied, reply);
       applied.commandDone(nowMs);
       if (context.watch?.isHit === true) this.#wakeBlockedClients(context.watch, decoder.command, replies);
+      staging.commandDone();
       this.#hasNextCommand = decoder.next();
       if (runner.workBytes < this.#clockCheckBytes || !this.#hasNextCommand) continue;
       runner.workBytes = 0;

@@ -1,2 +1,5 @@
 /** messages: the encoding of messages between nodes (docs/formats/messages.md). `transport/` transports them. */
+
+export { encodeMessagePart, type MessagePart } from "./message-part.ts";
 export * from "./messages.ts";
+export { MessageTag } from "./tags.ts";

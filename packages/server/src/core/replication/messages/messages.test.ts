@@ -25,9 +25,9 @@ import {
   type Forward,
   type ForwardReply,
   type Hints,
-  MessageTag,
   type Published,
 } from "./messages.ts";
+import { MessageTag } from "./tags.ts";
 
 /** Decodes a message as a link would, and then reuses the buffer. */
 function received<T>(message: Uint8Array, decode: (input: ByteReader) => T): T {

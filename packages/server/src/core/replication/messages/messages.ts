@@ -37,25 +37,11 @@ import {
   slotField,
 } from "../../execution/state-machine/index.ts";
 import { type ClusterMap, decodeMap, type GroupReport, type GroupStep, type NodeLevels } from "../cluster/index.ts";
+import { decodeMessagePart, type MessagePart } from "./message-part.ts";
+import { MessageTag } from "./tags.ts";
 
 /** The maximum size of a Pub/Sub message, which is sent to other nodes in one frame. */
 const PUBLISHED_BYTES_MAX = VALUE_BYTES_MAX;
-
-/**
- * The kinds of messages between nodes (docs/formats/messages.md). The values are part of the wire format: never reuse
- * one.
- */
-export const MessageTag = {
-  raft: 1,
-  transfer: 2,
-  forward: 3,
-  forwardReply: 4,
-  hints: 5,
-  mapRequest: 6,
-  map: 7,
-  published: 8,
-  members: 9,
-} as const;
 
 /**
  * Exchanged between the controller, on the meta group's leader, and group leaders: reports one way, and steps the
@@ -165,7 +151,8 @@ export type PeerMessage =
   | { readonly tag: typeof MessageTag.mapRequest }
   | { readonly tag: typeof MessageTag.map; readonly map: ClusterMap }
   | { readonly tag: typeof MessageTag.published; readonly published: Published }
-  | { readonly tag: typeof MessageTag.members; readonly members: MembersMessage };
+  | { readonly tag: typeof MessageTag.members; readonly members: MembersMessage }
+  | { readonly tag: typeof MessageTag.part; readonly part: MessagePart };
 
 /**
  * Decodes a message without side effects, so any error that it throws means that the message is malformed. Raft
@@ -195,6 +182,8 @@ export function decodeMessage(bytes: Uint8Array): PeerMessage {
       return { tag, published: decodePublished(input) };
     case MessageTag.members:
       return { tag, members: decodeMembers(input.take(input.remaining)) };
+    case MessageTag.part:
+      return { tag, part: decodeMessagePart(input) };
     default:
       throw new RangeError(`message of kind ${tag}`);
   }
@@ -259,7 +248,8 @@ export function encodeForward(forward: Forward): Uint8Array {
 
 const copyOf = (bytes: Uint8Array): Uint8Array =>
   bytes.length > UNSHARED_MESSAGE_BYTES_MIN ? bytes : smallCopy(bytes);
-const copiesOf = (input: ByteReader): Uint8Array[] => decodeCommandArgs(input).map(copyOf);
+const copiesOf = (input: ByteReader): Uint8Array[] =>
+  input.bytes.length > UNSHARED_MESSAGE_BYTES_MIN ? decodeCommandArgs(input) : decodeCommandArgs(input).map(smallCopy);
 
 /** The decoded arguments stay valid after the frame's buffer is reused. */
 export function decodeForward(input: ByteReader): Forward {

@@ -10,6 +10,15 @@ export const ENTRY_BYTES_TARGET: number = 256 * KIB;
 /** The maximum number of commands in one entry. */
 const ENTRY_COMMANDS_MAX = 4_096;
 
+/**
+ * Fails a write that has had no effect. A forwarded write goes back to its sender instead, because a reply would
+ * consume a sequence number that the state machine has never seen.
+ */
+export function rejectUnproposed(request: Request, reply: Reply): void {
+  if (request.returnToSender !== undefined) request.returnToSender();
+  else request.complete(reply);
+}
+
 /** The writes of one entry, before and after it is proposed. */
 export class Batch implements ReplySink {
   readonly data: Uint8Array;
@@ -22,6 +31,8 @@ export class Batch implements ReplySink {
   readonly cumulativeBytes: number;
   /** The arrival time of the oldest request. */
   readonly arrivedMs: number;
+  /** Set if the entry is a part of this large write, or runs it. Only the latter entry has a request. */
+  readonly largeWrite: Rerouted | undefined;
   /** The position in the log. It is 0 until the Raft core has accepted the proposal. */
   index: Index = 0 as Index;
   term: Term = 0 as Term;
@@ -38,7 +49,9 @@ export class Batch implements ReplySink {
       readonly cumulativeBytesBefore: number;
       readonly arrivedMs: number;
     },
+    largeWrite?: Rerouted,
   ) {
+    this.largeWrite = largeWrite;
     this.data = data;
     this.requests = requests;
     this.bytes = data.length + totals.growth;
@@ -50,7 +63,7 @@ export class Batch implements ReplySink {
   reply(position: number, reply: Reply): void {
     if (this.#isCompleted) return;
     this.#replied = position + 1;
-    (this.requests[position] as Request).complete(reply);
+    this.requests[position]?.complete(reply);
   }
 
   /**
@@ -67,12 +80,7 @@ export class Batch implements ReplySink {
   rejectAll(reply: Reply): void {
     if (this.#isCompleted) return;
     this.#isCompleted = true;
-    for (const request of this.requests) {
-      // A forwarded write goes back to its sender. A reply would consume a sequence number that the state machine has
-      // never seen.
-      if (request.returnToSender !== undefined) request.returnToSender();
-      else request.complete(reply);
-    }
+    for (const request of this.requests) rejectUnproposed(request, reply);
   }
 
   get isCompleted(): boolean {
@@ -86,6 +94,7 @@ export class Batch implements ReplySink {
   withdraw(): Rerouted[] {
     if (this.#isCompleted) return [];
     this.#isCompleted = true;
+    if (this.largeWrite !== undefined) return this.requests.length === 0 ? [] : [this.largeWrite];
     const decoder = new EntryDecoder();
     decoder.open(this.data, "own batch");
     return this.requests.map((request) => {

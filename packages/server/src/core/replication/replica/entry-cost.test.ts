@@ -196,17 +196,19 @@ class Leader {
     return counting;
   }
 
+  readonly #clocks = { monotonicMs: () => this.#nowMs, wallMs: () => this.#nowMs };
+
   gather(...writes: readonly Write[]): void {
     for (const { spec, args, slot: at } of writes) {
       const request: Request = { spec, args, slot: at, redirect: false, stale: false, complete: () => undefined };
-      this.proposals.add(request, args, { monotonicMs: () => this.#nowMs, wallMs: () => this.#nowMs }, 1);
+      this.proposals.add(request, args, this.#clocks, 1);
     }
   }
 
   /** The core takes the next batch. */
   propose(): void {
     if (!this.proposals.isNextDue(TERM)) return;
-    const data = this.proposals.next(++this.#proposalId, this.#nowMs);
+    const data = this.proposals.next(++this.#proposalId, TERM, this.#clocks);
     this.#last += 1;
     this.log.push({ index: index(this.#last), term: TERM, kind: EntryKind.normal, data });
     this.proposals.accepted(this.#proposalId, TERM, index(this.#last));
@@ -215,7 +217,7 @@ class Leader {
   /** The core refuses the next batch; it and what waits behind it come again. */
   refuse(): void {
     if (!this.proposals.isNextDue(TERM)) return;
-    this.proposals.next(++this.#proposalId, this.#nowMs);
+    this.proposals.next(++this.#proposalId, TERM, this.#clocks);
     const lost = this.proposals.dropped(this.#proposalId);
     this.gather(...lost.map(({ request, args }) => ({ spec: request.spec, slot: request.slot, args })));
   }

@@ -1,11 +1,23 @@
-import { assert, INFLIGHT_COST_MAX, type Index, type Level, mark, type Term } from "../../base/index.ts";
-import { estimatedCostOf, INDETERMINATE, type Reply } from "../../execution/commands/index.ts";
+import {
+  assert,
+  INFLIGHT_COST_MAX,
+  type Index,
+  isLargeRequest,
+  LARGE_REQUEST_LIMITS,
+  type LargeRequestLimits,
+  LEVEL_3,
+  type Level,
+  mark,
+  type Term,
+} from "../../base/index.ts";
+import { type ErrorReply, estimatedCostOf, INDETERMINATE } from "../../execution/commands/index.ts";
 import type { Entry } from "../../raft/index.ts";
-import { type Batch, BatchBuilder, type Clocks } from "./batches.ts";
+import { type Batch, BatchBuilder, type Clocks, logTimeOf } from "./batches.ts";
+import { LargeWrites } from "./large-writes.ts";
 import { type LengthNow, LengthsInFlight } from "./lengths-in-flight.ts";
 import type { Request, Rerouted } from "./types.ts";
 
-const NOT_BEGUN: Reply = {
+const NOT_BEGUN: ErrorReply = {
   type: "error",
   kind: "CLUSTERDOWN",
   text: "The store could not begin the write in time: it had no effect",
@@ -18,6 +30,8 @@ const NOT_BEGUN: Reply = {
  */
 export class Proposals {
   readonly #builder: BatchBuilder;
+  readonly #large: LargeWrites;
+  readonly #largeLimits: LargeRequestLimits;
   /**
    * The batch that the Raft core has neither accepted nor dropped yet, and the id by which the core will
    * report on it. There is only one at a time: given two, the core might drop the first because it is full and accept
@@ -37,7 +51,14 @@ export class Proposals {
    * `lengthNow` is called only while every unapplied entry is one of this replica's batches. Only tests override the
    * limits.
    */
-  constructor(lengthNow: LengthNow, entryCostMax?: number, inFlightCostMax: number = INFLIGHT_COST_MAX) {
+  constructor(
+    lengthNow: LengthNow,
+    entryCostMax?: number,
+    inFlightCostMax: number = INFLIGHT_COST_MAX,
+    largeLimits: LargeRequestLimits = LARGE_REQUEST_LIMITS,
+  ) {
+    this.#largeLimits = largeLimits;
+    this.#large = new LargeWrites(largeLimits);
     this.#costMax = inFlightCostMax;
     const lengths = new LengthsInFlight(lengthNow, () => this.#builder.cumulativeBytes);
     this.#lengths = lengths;
@@ -49,13 +70,21 @@ export class Proposals {
 
   /** `level` is the group's format level, which limits what the entry may contain. */
   add(request: Request, args: readonly Uint8Array[], clocks: Clocks, level: Level): void {
-    this.#builder.add(request, args, clocks, level);
+    if (level >= LEVEL_3 && isLargeRequest(args, this.#largeLimits)) {
+      this.#large.add({ request, args, arrivedMs: clocks.monotonicMs() });
+    } else this.#builder.add(request, args, clocks, level);
   }
 
   // --- Writes that have not been proposed
 
   get empty(): boolean {
-    return this.#builder.empty;
+    return this.#builder.empty && this.#large.isEmpty;
+  }
+
+  /** A large write is waiting, or some of its entries have not been applied. */
+  get isStaging(): boolean {
+    const isProposed = (this.#proposing?.batch.largeWrite ?? this.#applying?.largeWrite) !== undefined;
+    return !this.#large.isEmpty || this.#large.inFlight > 0 || isProposed;
   }
 
   get commands(): number {
@@ -68,15 +97,19 @@ export class Proposals {
 
   /** Whether there is a batch that may be proposed now, in this term. */
   isNextDue(term: Term): boolean {
-    if (this.#builder.empty || this.awaitsCore) return false;
+    if ((this.#builder.empty && !this.#large.isNextDue) || this.awaitsCore) return false;
     // A batch of an older term may still turn out to be lost and be proposed again, so nothing may overtake it.
     const oldest = this.#outstanding[0];
     return oldest === undefined || (oldest.term === term && this.#cost < this.#costMax);
   }
 
   /** Returns the entry to propose under this id. `isNextDue` must be true. */
-  next(proposalId: number, logTimeMs: number): Uint8Array {
-    const batch = this.#builder.takeFirst(logTimeMs);
+  next(proposalId: number, term: Term, clocks: Clocks): Uint8Array {
+    const logTimeMs = logTimeOf(clocks);
+    const large = this.#large;
+    const batch = large.isNextDue
+      ? large.next(term, logTimeMs, clocks.monotonicMs())
+      : this.#builder.takeFirst(logTimeMs);
     this.#proposing = { proposalId, batch };
     return batch.data;
   }
@@ -88,6 +121,10 @@ export class Proposals {
 
   /** Removes and returns all writes that have not been proposed, in order. */
   takeUnproposed(): Rerouted[] {
+    return this.#takeBatched().concat(this.#large.takeAll());
+  }
+
+  #takeBatched(): Rerouted[] {
     return this.#builder.take(0).flatMap((batch) => batch.withdraw());
   }
 
@@ -99,11 +136,18 @@ export class Proposals {
     batch.index = index;
     this.#outstanding.push(batch);
     this.#cost += batch.cost;
+    if (batch.largeWrite !== undefined) this.#large.inFlight += 1;
   }
 
-  /** The Raft core has dropped the batch. Returns its writes and all later ones, in order. */
-  dropped(proposalId: number): Rerouted[] {
-    return this.#takeProposing(proposalId).withdraw().concat(this.takeUnproposed());
+  /**
+   * The Raft core has dropped the batch. Returns its writes and all later ones, in order. If the replica still leads
+   * and the core was merely full, the large writes stay, so that their parts need not be logged again.
+   */
+  dropped(proposalId: number, keepsLargeWrites = false): Rerouted[] {
+    const batch = this.#takeProposing(proposalId);
+    if (!keepsLargeWrites) return batch.withdraw().concat(this.takeUnproposed());
+    this.#large.retry(batch);
+    return batch.withdraw().concat(this.#takeBatched());
   }
 
   #takeProposing(proposalId: number): Batch {
@@ -141,12 +185,13 @@ export class Proposals {
       if (batch.index > entry.index && batch.term >= entry.term) break;
       this.#outstanding.shift();
       this.#cost -= batch.cost;
+      if (batch.largeWrite !== undefined) this.#large.inFlight -= 1;
       if (batch.index === entry.index && batch.term === entry.term) {
         own = batch;
         this.#applying = batch;
         break;
       }
-      this.#lengths.settled(batch.cumulativeBytes);
+      this.#settle(batch);
       lost.push(...batch.withdraw());
     }
     return { own, lost };
@@ -158,8 +203,13 @@ export class Proposals {
    */
   applied(): void {
     if (this.#applying === undefined) return;
-    this.#lengths.settled(this.#applying.cumulativeBytes);
+    this.#settle(this.#applying);
     this.#applying = undefined;
+  }
+
+  /** Large writes bypass the builder, so its count of bytes does not include them. */
+  #settle(batch: Batch): void {
+    if (batch.largeWrite === undefined) this.#lengths.settled(batch.cumulativeBytes);
   }
 
   /**
@@ -168,10 +218,11 @@ export class Proposals {
   expire(arrivedBeforeMs: number): void {
     // These were never proposed, because the store is full or earlier writes are in doubt.
     for (const batch of this.#builder.takeOlder(arrivedBeforeMs)) batch.rejectAll(NOT_BEGUN);
+    this.#large.expire(arrivedBeforeMs, NOT_BEGUN);
     if (this.#applying !== undefined && this.#applying.arrivedMs < arrivedBeforeMs)
       this.#applying.completeAll(INDETERMINATE);
     for (const batch of this.#outstanding) {
-      if (batch.arrivedMs >= arrivedBeforeMs) break;
+      if (batch.arrivedMs >= arrivedBeforeMs) continue;
       mark("replica: write timed out");
       batch.completeAll(INDETERMINATE);
     }
@@ -185,6 +236,7 @@ export class Proposals {
     for (const batch of this.#outstanding) batch.completeAll(INDETERMINATE);
     this.#outstanding = [];
     this.#cost = 0;
+    this.#large.inFlight = 0;
   }
 
   get outstanding(): number {

@@ -1,7 +1,7 @@
 import { CONNECTION_OUTPUT_BYTES_MAX, type GroupId, mark, type Slot, slot } from "../../base/index.ts";
 import type { ScheduledWork } from "../../execution/admission/index.ts";
 import { NOT_RESIDENT, type Reply } from "../../execution/commands/index.ts";
-import { Opcode, SlicedRead, type StateMachine, TIME } from "../../execution/state-machine/index.ts";
+import { isKeyRead, SlicedRead, type StateMachine, TIME } from "../../execution/state-machine/index.ts";
 import { type Keyspace, type Pins, PREFETCH_KEYS_MAX } from "../../storage/store/index.ts";
 import { KeyReads } from "./key-reads.ts";
 import type { NodeServices, Request, Rerouted } from "./types.ts";
@@ -221,7 +221,7 @@ export class ReadServer {
   #answer(read: Rerouted, stale: boolean, nowMs: number, seed: number): boolean {
     const { request, args } = read;
     const { admission } = this.#node;
-    if (request.spec.opcode >= Opcode.keyPage || admission.holds(request.client)) return false;
+    if (isKeyRead(request.spec.opcode) || admission.holds(request.client)) return false;
     const { stateMachine } = this.#replica;
     const reply = stateMachine.reads.run(request.spec, request.slot, args, nowMs, admission.limits.freeReadBytes, seed);
     if (reply === NOT_RESIDENT ? stateMachine.reads.stopped : stateMachine.reads.undecided && !stale) return false;
@@ -250,7 +250,7 @@ export class ReadServer {
   #try(serving: PendingRead, nowMs: number, workMax: number): boolean {
     const { stateMachine } = this.#replica;
     const { request, args } = serving.read;
-    if (request.spec.opcode >= Opcode.keyPage) {
+    if (isKeyRead(request.spec.opcode)) {
       this.#readKeys(serving, nowMs);
       return true;
     }

@@ -1,7 +1,7 @@
-import { type Index, LEVEL_1, mark, REQUEST_MS_MAX, type Term } from "../../base/index.ts";
+import { type Index, LEVEL_1, META_GROUP, mark, REQUEST_MS_MAX, type Term } from "../../base/index.ts";
 import type { Reply } from "../../execution/commands/index.ts";
 import { DropReason } from "../../raft/index.ts";
-import { logTimeOf } from "./batches.ts";
+import type { LengthNow } from "./lengths-in-flight.ts";
 import { Proposals } from "./proposals.ts";
 import { ReadServer } from "./read-server.ts";
 import { ReadQueue } from "./reads.ts";
@@ -31,14 +31,17 @@ export class ReplicaRequests {
     this.#node = node;
     this.#replica = replica;
     this.#serving = new ReadServer(node, replica, this);
-    this.proposals = new Proposals((slot, key, mayMove) => {
+    const lengthNow: LengthNow = (slot, key, mayMove) => {
       const { applied, level, keyspace } = replica.stateMachine;
       // From level 2 on rows are fetched command by command, so the length of a row that is not in memory does not
       // matter.
       if (level > LEVEL_1) return keyspace.lengthOf(slot, key) ?? 0;
       // Until the leader has applied an entry of its own term, entries of earlier leaders may still change any value.
       return applied.term === replica.term && !mayMove ? keyspace.lengthOf(slot, key) : undefined;
-    });
+    };
+    // The state machine of the meta group does not assemble parts, and its writes are small.
+    const largeLimits = replica.group === META_GROUP ? undefined : node.largeRequests;
+    this.proposals = new Proposals(lengthNow, undefined, undefined, largeLimits);
   }
 
   /** Whether a request may be submitted now. If not, it has to wait in the router. */
@@ -60,6 +63,10 @@ export class ReplicaRequests {
   /** The outcome of writes that this replica proposed as leader is still unknown. No later write may overtake them. */
   get hasWritesInDoubt(): boolean {
     return this.proposals.hasWritesInDoubt;
+  }
+
+  get isStaging(): boolean {
+    return this.proposals.isStaging;
   }
 
   submitWrite(request: Request, args: readonly Uint8Array[]): void {
@@ -104,7 +111,7 @@ export class ReplicaRequests {
   #propose(): void {
     const { env, raft } = this.#node;
     const proposalId = this.#node.nextNumber();
-    raft.propose(this.#replica.group, proposalId, this.proposals.next(proposalId, logTimeOf(env)));
+    raft.propose(this.#replica.group, proposalId, this.proposals.next(proposalId, this.#replica.term, env));
   }
 
   onProposed(proposalId: number, term: Term, index: Index): void {
@@ -115,7 +122,8 @@ export class ReplicaRequests {
   onDropped(proposalId: number, reason: DropReason): void {
     if (reason === DropReason.full) mark("replica: proposal refused at capacity");
     if (reason === DropReason.full || reason === DropReason.transferring) this.#holdUntilTick = true;
-    this.#node.reroute(this.#replica.group, this.proposals.dropped(proposalId));
+    const keepsLargeWrites = reason === DropReason.full && this.#replica.leads;
+    this.#node.reroute(this.#replica.group, this.proposals.dropped(proposalId, keepsLargeWrites));
   }
 
   onReadReady(context: number, index: Index): void {

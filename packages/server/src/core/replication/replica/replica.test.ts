@@ -4,6 +4,7 @@ import {
   ENTRY_COST_MAX,
   groupId,
   index,
+  LARGE_REQUEST_LIMITS,
   LEVEL_1,
   type Level,
   latin1,
@@ -93,6 +94,7 @@ class World {
       raft: raft as unknown as RaftCore,
       log: { pin: () => {}, release: () => {} },
       store: { full: false, appliedFor: () => undefined },
+      largeRequests: LARGE_REQUEST_LIMITS,
       admission: new AdmissionControl({
         env: { monotonicMs: () => this.nowMs, requestIteration: () => {} },
         store: { memtableBytes: 0, flush: (done) => done() },

@@ -1,6 +1,7 @@
 import {
   type GroupId,
   type Index,
+  type LargeRequestLimits,
   type NodeId,
   type ReplicaId,
   type SherdError,
@@ -70,6 +71,7 @@ export interface NodeServices {
   readonly store: Store;
   /** Admission control for expensive work. */
   readonly admission: AdmissionControl;
+  readonly largeRequests: LargeRequestLimits;
   /** Expired keys are deleted in the background, even if no command accesses them. */
   readonly activeExpiry: boolean;
   /**

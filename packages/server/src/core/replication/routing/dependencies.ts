@@ -1,4 +1,4 @@
-import type { GroupId, Level, NodeId, Slot } from "../../base/index.ts";
+import type { GroupId, LargeRequestLimits, Level, NodeId, Slot } from "../../base/index.ts";
 import type { Env, PeerLinks } from "../../env/index.ts";
 import type { CurrentMap } from "../cluster/index.ts";
 import type { LeaderHints } from "../leadership/index.ts";
@@ -22,6 +22,7 @@ export interface RoutingDependencies {
      */
     levelOf(node: NodeId): Level | undefined;
   };
+  readonly largeRequests: LargeRequestLimits;
   /** Request ids. None is given out twice. */
   readonly numbers: { next(): number };
 }

@@ -2,6 +2,7 @@ import { beforeEach, expect, test } from "vitest";
 import {
   FORWARDS_INFLIGHT_MAX,
   groupId,
+  LARGE_REQUEST_LIMITS,
   LEADERLESS_HOLD_MS,
   type NodeId,
   nodeId,
@@ -20,6 +21,7 @@ import { ForwardOut } from "./forward-out.ts";
 import { FORWARD_OVERTAKEN_MS, FORWARD_RETRY_MS } from "./limits.ts";
 
 const GROUP = groupId(1);
+const LARGE = { ...LARGE_REQUEST_LIMITS, wholeBytesMax: 1_000 };
 const A = nodeId("a".repeat(40));
 const B = nodeId("b".repeat(40));
 const SPEC: CommandSpec = defineInternalCommand({
@@ -72,6 +74,7 @@ beforeEach(() => {
   const dependencies = {
     env: { monotonicMs: () => now, requestIteration: () => {} },
     upgrade: { obstacleTo: () => undefined, levelOf: () => 3 },
+    largeRequests: LARGE,
     numbers: { next: () => ++number },
     hints: { reachableLeader: () => leader, eligibility: new LeaderEligibility(new ClockSkewMonitor()) },
   };
@@ -486,4 +489,37 @@ test("the memory of pending requests is bounded, and is released when they are a
   out.tick();
   expect(replies.size).toBe(FORWARDS_INFLIGHT_MAX);
   expect(out.full).toBe(false);
+});
+
+test("other writes overtake a large one, which has a session and more time of its own", () => {
+  const [first, second] = ["a".repeat(2_000), "b".repeat(2_000)];
+  write(first);
+  write(second);
+  serve();
+  const large = sent.splice(0);
+  expect(large).toHaveLength(1);
+  write("small");
+  serve();
+  serve();
+  expect(shard.applied).toEqual(["small"]);
+  now = REQUEST_MS_MAX + FORWARD_OVERTAKEN_MS;
+  out.tick();
+  expect([sent, replies.size]).toEqual([[], 1]);
+  // The reply is lost, so the write is sent again and takes effect once.
+  shard.apply(large[0]!.forward);
+  now = FORWARD_RETRY_MS + LARGE.extraMs;
+  out.tick();
+  serve();
+  serve();
+  expect(shard.applied).toEqual(["small", first, second]);
+  expect(kinds()).toEqual(["integer", "integer", "integer"]);
+});
+
+test("a large write whose shard has lost its leader fails as soon as any other", () => {
+  write("a".repeat(2_000));
+  serve();
+  leader = undefined;
+  now = REQUEST_MS_MAX;
+  out.tick();
+  expect(kinds()).toEqual(["INDETERMINATE"]);
 });

@@ -1,6 +1,7 @@
 import {
   FORWARDS_INFLIGHT_MAX,
   type GroupId,
+  isLargeRequest,
   LEADERLESS_HOLD_MS,
   mark,
   type NodeId,
@@ -14,7 +15,7 @@ import { type CommandOrigin, Opcode, SESSION_ERROR } from "../../execution/state
 import type { ForwardReply } from "../messages/index.ts";
 import type { Request, Rerouted } from "../replica/index.ts";
 import { type Deliver, type ForwardDependencies, ForwardReads, type Requeue } from "./forward-reads.ts";
-import { FORWARD_OVERTAKEN_MS, FORWARD_RETRY_MS } from "./limits.ts";
+import { countedBytesOf, FORWARD_OVERTAKEN_MS, FORWARD_RETRY_MS } from "./limits.ts";
 
 const NO_LEADER: Reply = { type: "error", kind: "CLUSTERDOWN", text: "The shard has no leader" };
 const NOT_TAKEN: Reply = {
@@ -51,6 +52,12 @@ const mayTakeEffect = (write: Write): boolean => write.uncertain || write.attemp
 /** The writes to one shard that have no reply yet, in order, and the session in which they are sent. */
 interface Stream {
   readonly group: GroupId;
+  /** How many writes may be in flight. */
+  readonly window: number;
+  /** The time that is added to the timeouts of the writes. */
+  readonly extraMs: number;
+  /** When the shard last had a reachable leader. */
+  ledMs: number;
   session: number;
   /** The id of the request that opens the session, or 0. All attempts use the same id. */
   openingId: number;
@@ -86,11 +93,14 @@ const NO_SLOT = 0 as Slot;
  * again to the next leader. For a write that has already run, the state machine returns the stored reply. It rejects a
  * write whose predecessor is missing (`SESSION_ERROR.gap`). If this node becomes the leader, it forwards the writes to
  * itself. Reads need no session: see `ForwardReads`.
+ *
+ * Large writes have a second session, in which they are sent one at a time, so that the other writes overtake them.
  */
 export class ForwardOut {
   readonly #dependencies: ForwardDependencies;
   readonly #deliver: Deliver;
   readonly #streams: Map<GroupId, Stream> = new Map();
+  readonly #largeStreams: Map<GroupId, Stream> = new Map();
   #waiting: Map<number, Waiting> = new Map();
   readonly #reads: ForwardReads;
   #inFlight = 0;
@@ -124,7 +134,7 @@ export class ForwardOut {
 
   write(group: GroupId, request: Request, args: readonly Uint8Array[], arrivedMs: number): void {
     this.forwardedTotal += 1;
-    const stream = this.#stream(group);
+    const stream = this.#stream(group, isLargeRequest(args, this.#dependencies.largeRequests));
     const write: Write = {
       request,
       args,
@@ -162,21 +172,25 @@ export class ForwardOut {
   /** The group's leader has changed, or a link has gone up or down. */
   retarget(group: GroupId): void {
     this.#reads.retarget(group);
-    const stream = this.#streams.get(group);
+    this.#retarget(this.#streams.get(group));
+    this.#retarget(this.#largeStreams.get(group));
+  }
+
+  #retarget(stream: Stream | undefined): void {
     if (stream === undefined) return;
-    if (stream.target !== this.#dependencies.hints.reachableLeader(group)) this.#rewind(stream);
+    if (stream.target !== this.#dependencies.hints.reachableLeader(stream.group)) this.#rewind(stream);
     this.#pump(stream);
   }
 
   /** The link to a node is down, so its replies may never arrive. */
   onLinkDown(node: NodeId): void {
-    for (const stream of this.#streams.values()) if (stream.target === node) this.#rewind(stream);
+    for (const stream of this.#allStreams()) if (stream.target === node) this.#rewind(stream);
     this.#reads.onLinkDown(node);
   }
 
   tick(): void {
     const now = this.#dependencies.env.monotonicMs();
-    for (const stream of this.#streams.values()) {
+    for (const stream of this.#allStreams()) {
       this.#expire(stream, now);
       // Sending writes again is harmless, because the session deduplicates them.
       if (isLost(stream, now)) this.#rewind(stream);
@@ -189,16 +203,24 @@ export class ForwardOut {
 
   #countInFlight(item: Rerouted, sign: 1 | -1): void {
     this.#inFlight += sign;
-    for (const arg of item.args) this.#inFlightBytes += sign * arg.length;
+    this.#inFlightBytes += sign * countedBytesOf(item.args, this.#dependencies.largeRequests);
   }
 
   // --- Streams of writes
 
-  #stream(group: GroupId): Stream {
-    let stream = this.#streams.get(group);
+  #allStreams(): Stream[] {
+    return [...this.#streams.values(), ...this.#largeStreams.values()];
+  }
+
+  #stream(group: GroupId, isLarge: boolean): Stream {
+    const streams = isLarge ? this.#largeStreams : this.#streams;
+    let stream = streams.get(group);
     if (stream === undefined) {
       stream = {
         group,
+        window: isLarge ? 1 : SESSION_REPLIES_MAX / 2,
+        extraMs: isLarge ? this.#dependencies.largeRequests.extraMs : 0,
+        ledMs: 0,
         session: 0,
         openingId: 0,
         opening: false,
@@ -209,7 +231,7 @@ export class ForwardOut {
         activeMs: 0,
         completedSentMs: 0,
       };
-      this.#streams.set(group, stream);
+      streams.set(group, stream);
     }
     return stream;
   }
@@ -221,7 +243,7 @@ export class ForwardOut {
     const target = stream.target;
     if (target === undefined) return;
     if (stream.session === 0) return this.#open(stream, target);
-    const window = Math.min(stream.writes.length, SESSION_REPLIES_MAX / 2);
+    const window = Math.min(stream.writes.length, stream.window);
     const ackedBelow = this.#ackedBelow(stream);
     while (stream.sent < window) {
       const write = stream.writes[stream.sent] as Write;
@@ -350,12 +372,15 @@ export class ForwardOut {
   #expire(stream: Stream, now: number): void {
     const first = stream.writes.find((write) => !write.completed);
     if (first === undefined) return;
+    const leaderless = this.#dependencies.hints.reachableLeader(stream.group) === undefined;
+    if (!leaderless) stream.ledMs = now;
+    // The extra time of a large write passes only while there is a leader.
+    const extraMs = Math.min(stream.extraMs, Math.max(0, stream.ledMs - first.arrivedMs));
     if (mayTakeEffect(first)) {
-      if (now - first.arrivedMs >= REQUEST_MS_MAX) this.#abandon(stream);
+      if (now - first.arrivedMs >= REQUEST_MS_MAX + extraMs) this.#abandon(stream);
       return;
     }
-    const leaderless = this.#dependencies.hints.reachableLeader(stream.group) === undefined;
-    const deadlineMs = now - (leaderless ? LEADERLESS_HOLD_MS : REQUEST_MS_MAX);
+    const deadlineMs = now - extraMs - (leaderless ? LEADERLESS_HOLD_MS : REQUEST_MS_MAX);
     if (first.arrivedMs > deadlineMs) return;
     mark("forward: write expired unsent");
     const expired = stream.writes.filter(
@@ -372,9 +397,9 @@ export class ForwardOut {
 }
 
 /** Whether a message seems lost: no reply has come at all, or writes that were sent much later have been answered. */
-function isLost({ sent, opening, writes, activeMs, completedSentMs }: Stream, nowMs: number): boolean {
+function isLost({ sent, opening, writes, activeMs, completedSentMs, extraMs }: Stream, nowMs: number): boolean {
   const oldest = sent > 0 ? writes[0] : undefined;
   if (oldest === undefined && !opening) return false;
-  if (nowMs - activeMs >= FORWARD_RETRY_MS) return true;
+  if (nowMs - activeMs >= FORWARD_RETRY_MS + (opening ? 0 : extraMs)) return true;
   return oldest !== undefined && completedSentMs - oldest.sentMs >= FORWARD_OVERTAKEN_MS;
 }

@@ -1,4 +1,4 @@
-import { type GroupId, LEVEL_1, type NodeId, REQUEST_MS_MAX } from "../../base/index.ts";
+import { type GroupId, isLargeRequest, LEVEL_1, type NodeId, REQUEST_MS_MAX } from "../../base/index.ts";
 import { errorReply, INDETERMINATE, type Reply } from "../../execution/commands/index.ts";
 import { originAt } from "../../execution/state-machine/index.ts";
 import type { Forward, ForwardReply } from "../messages/index.ts";
@@ -6,7 +6,7 @@ import type { Request, Rerouted } from "../replica/index.ts";
 import type { RoutingDependencies } from "./dependencies.ts";
 import { FORWARD_OVERTAKEN_MS, FORWARD_RETRY_MS } from "./limits.ts";
 
-export type ForwardDependencies = Pick<RoutingDependencies, "env" | "numbers" | "hints" | "upgrade">;
+export type ForwardDependencies = Pick<RoutingDependencies, "env" | "numbers" | "hints" | "upgrade" | "largeRequests">;
 /** Sends a command to a node, which may be this one. */
 export type Deliver = (to: NodeId, forward: Forward) => void;
 /** Returns requests that certainly had no effect to the router. */
@@ -21,6 +21,8 @@ interface Read extends Rerouted {
   attempts: readonly number[];
   /** When the read was last sent. */
   sentMs: number;
+  /** A large request has this much more time. */
+  readonly extraMs: number;
 }
 
 /** The reads of one group that are in flight. */
@@ -66,7 +68,9 @@ export class ForwardReads {
   }
 
   send(group: GroupId, target: NodeId, request: Request, args: readonly Uint8Array[], arrivedMs: number): void {
-    const read: Read = { group, target, request, args, arrivedMs, attempts: [], sentMs: 0 };
+    const { largeRequests } = this.#dependencies;
+    const extraMs = isLargeRequest(args, largeRequests) ? largeRequests.extraMs : 0;
+    const read: Read = { group, target, request, args, arrivedMs, attempts: [], sentMs: 0, extraMs };
     this.#hold(read, 1);
     let reads = this.#groups.get(group);
     if (reads === undefined) {
@@ -165,7 +169,7 @@ export class ForwardReads {
 
   #expire({ open }: GroupReads, arrivedBeforeMs: number): void {
     for (const read of open) {
-      if (read.arrivedMs > arrivedBeforeMs) continue;
+      if (read.arrivedMs + read.extraMs > arrivedBeforeMs) continue;
       this.#take(read);
       read.request.complete(read.request.origin === undefined ? TIMED_OUT : INDETERMINATE);
     }
@@ -198,6 +202,7 @@ export class ForwardReads {
  * answered. The read may also just be waiting at the leader. Then the reply to the first attempt counts.
  */
 function isLost(read: Read, { heardMs, completedSentMs }: GroupReads, nowMs: number): boolean {
-  const silentMs = nowMs - Math.max(read.sentMs, heardMs);
-  return silentMs >= FORWARD_RETRY_MS || completedSentMs - read.sentMs >= FORWARD_OVERTAKEN_MS;
+  const sentMs = read.sentMs + read.extraMs;
+  const silentMs = nowMs - Math.max(sentMs, heardMs);
+  return silentMs >= FORWARD_RETRY_MS || completedSentMs - sentMs >= FORWARD_OVERTAKEN_MS;
 }

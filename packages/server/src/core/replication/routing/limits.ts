@@ -1,5 +1,7 @@
 /** Limits that several files of this folder share. Times are in milliseconds. */
 
+import { encodedBytesOf, isLargeRequest, type LargeRequestLimits } from "../../base/index.ts";
+
 /**
  * If no forwarded command of a shard has been answered for this long, all are sent again, because a message may have
  * been lost.
@@ -10,3 +12,10 @@ export const FORWARD_RETRY_MS = 2_000;
  * large replies queue behind each other and are overtaken by small ones.
  */
 export const FORWARD_OVERTAKEN_MS = 5_000;
+
+/**
+ * The size with which a request counts against the limits for waiting and forwarded requests. A large request counts as
+ * one part, or it alone would keep all others out. The input limits of the client's node bound its memory.
+ */
+export const countedBytesOf = (args: readonly Uint8Array[], limits: LargeRequestLimits): number =>
+  isLargeRequest(args, limits) ? limits.partBytes : encodedBytesOf(args) - 4 * args.length;

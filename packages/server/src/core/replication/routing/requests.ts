@@ -1,5 +1,6 @@
 import {
   type GroupId,
+  isLargeRequest,
   LEADERLESS_HOLD_MS,
   type NodeId,
   type RateLimitedLog,
@@ -12,6 +13,7 @@ import { ArrivalClock } from "./arrival-clock.ts";
 import type { RoutingDependencies } from "./dependencies.ts";
 import { ForwardIn } from "./forward-in.ts";
 import { ForwardOut } from "./forward-out.ts";
+import { LargeMessages } from "./large-messages.ts";
 import { ReplyFlowControl } from "./reply-flow-control.ts";
 import { Router } from "./router.ts";
 
@@ -33,6 +35,8 @@ export interface RequestCounts {
  * forwarded to it. A node may also forward to itself.
  */
 export class Requests {
+  /** The node sends every message through this that may be too large for one frame. */
+  readonly largeMessages: LargeMessages;
   readonly #dependencies: RoutingDependencies;
   readonly #arrivals: ArrivalClock;
   readonly #router: Router;
@@ -53,6 +57,7 @@ export class Requests {
     warnings: Pick<RateLimitedLog, "log">,
   ) {
     this.#dependencies = dependencies;
+    this.largeMessages = new LargeMessages(dependencies);
     this.#replyFlow = new ReplyFlowControl(dependencies.links);
     this.#arrivals = new ArrivalClock(() => dependencies.env.monotonicMs());
     this.#out = new ForwardOut(
@@ -133,6 +138,7 @@ export class Requests {
 
   onLinkDown(node: NodeId): void {
     this.#replyFlow.onLinkDown(node);
+    this.largeMessages.onLinkDown(node);
     this.#out.onLinkDown(node);
   }
 
@@ -152,6 +158,7 @@ export class Requests {
   endIteration(): void {
     this.#arrivals.invalidate();
     this.#replyFlow.pump();
+    this.largeMessages.pump();
   }
 
   tick(): void {
@@ -159,10 +166,13 @@ export class Requests {
     if (untilMs !== undefined && this.#dependencies.env.monotonicMs() >= untilMs) this.#tracingUntilMs = undefined;
     this.#router.tick();
     this.#out.tick();
+    this.largeMessages.tick();
   }
 
   #deliver(to: NodeId, forward: Forward): void {
     if (to === this.#dependencies.self) this.onForward(to, forward);
+    else if (isLargeRequest(forward.args, this.#dependencies.largeRequests))
+      this.largeMessages.send(to, encodeForward(forward));
     else this.#dependencies.links.send(to, encodeForward(forward), undefined, true);
     this.#dependencies.env.requestIteration();
   }

@@ -2,6 +2,7 @@ import { beforeEach, expect, test } from "vitest";
 import {
   type GroupId,
   groupId,
+  LARGE_REQUEST_LIMITS,
   LEADERLESS_HOLD_MS,
   LEVEL_NEWEST,
   type NodeId,
@@ -98,7 +99,15 @@ beforeEach(() => {
       return obstacle;
     },
   };
-  const dependencies = { self: SELF, name: "here", map, replicas, hints, upgrade } as unknown as RoutingDependencies;
+  const dependencies = {
+    self: SELF,
+    name: "here",
+    map,
+    replicas,
+    hints,
+    upgrade,
+    largeRequests: LARGE_REQUEST_LIMITS,
+  } as unknown as RoutingDependencies;
   const forward = (args: readonly Uint8Array[]): void => void forwarded.push(utf8(args[0]!));
   const out = {
     full: false,

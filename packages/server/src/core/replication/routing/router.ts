@@ -16,6 +16,7 @@ import type { ArrivalClock } from "./arrival-clock.ts";
 import type { RoutingDependencies } from "./dependencies.ts";
 import { ForwardedRequest, Refusal } from "./forward-in.ts";
 import type { ForwardOut } from "./forward-out.ts";
+import { countedBytesOf } from "./limits.ts";
 
 const NO_LEADER: Reply = { type: "error", kind: "CLUSTERDOWN", text: "The shard has no leader" };
 const NO_ROOM: Reply = { type: "error", kind: "CLUSTERDOWN", text: "The shard's leader has too much to do" };
@@ -174,7 +175,7 @@ export class Router {
 
   #count(item: Rerouted, sign: 1 | -1): void {
     this.#waiting += sign;
-    for (const arg of item.args) this.#waitingBytes += sign * arg.length;
+    this.#waitingBytes += sign * countedBytesOf(item.args, this.#dependencies.largeRequests);
   }
 
   /** Returns false if the request has no route at present. */

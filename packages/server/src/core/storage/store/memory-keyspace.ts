@@ -174,7 +174,8 @@ export class MemoryKeyspace implements Keyspace {
     return this.systemRows.names(prefix);
   }
 
-  putSystem(name: string, bytes: Uint8Array): void {
+  putSystem(name: string, bytes: Uint8Array, isBulk = false): void {
+    if (isBulk) this.#rows.arena.countUnflushed(bytes.length);
     this.systemRows.put(name, bytes);
   }
 

@@ -235,7 +235,8 @@ export interface Keyspace {
   system(name: string): Uint8Array | undefined;
   /** Returns the names of the system rows that start with `prefix`, sorted. */
   systemNames(prefix: string): string[];
-  putSystem(name: string, bytes: Uint8Array): void;
+  /** With `isBulk`, the row counts toward the size of the memtable, which keeps the next flush bounded. */
+  putSystem(name: string, bytes: Uint8Array, isBulk?: boolean): void;
   deleteSystem(name: string): void;
   /**
    * Marks a boundary between commands, at which a flush may capture the keyspace. All entries up to `index` are

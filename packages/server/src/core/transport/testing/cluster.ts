@@ -49,7 +49,7 @@ export function testEnv(random32: () => number, log: (line: string) => void): En
     latin1: absent,
     deflate: absent,
     inflate: absent,
-    requestIteration: absent,
+    requestIteration: () => {},
     fatal: absent,
     log: (_level, message) => log(message),
   };

@@ -81,6 +81,8 @@ class World {
     this.expiry = new ActiveExpiry(dependencies as unknown as JobServices, this, this, what);
   }
 
+  readonly isStaging = false;
+
   submitWrite(request: InternalRequest): void {
     this.proposed.push(request);
   }

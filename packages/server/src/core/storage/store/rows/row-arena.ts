@@ -164,6 +164,11 @@ export class RowArena {
     return addressOf(number, at);
   }
 
+  /** Accounts for bytes outside the arena that the next flush has to write. */
+  countUnflushed(bytes: number): void {
+    this.#activeBytes += bytes;
+  }
+
   /** Accounts for a row that was added to an active block. */
   #countActive(words: number, externalBytes: number): void {
     this.activeRows += 1;

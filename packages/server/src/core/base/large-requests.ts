@@ -1,0 +1,39 @@
+import { COMMAND_BYTES_MAX } from "./limits.ts";
+
+const MIB = 1024 * 1024;
+
+/**
+ * A large request is one that does not fit into one log entry or one message between nodes, and therefore travels in
+ * parts. These limits do not affect how entries are applied, so the simulator may lower them on each node.
+ */
+export interface LargeRequestLimits {
+  /** A request is large if its arguments have more bytes than this, counting four bytes for each length. */
+  readonly wholeBytesMax: number;
+  /** The size of a part. Other requests and Raft's heartbeats pass between two parts. */
+  readonly partBytes: number;
+  /** This time is added to each timeout of a large request, for its transfer and for those that are ahead of it. */
+  readonly extraMs: number;
+}
+
+export const LARGE_REQUEST_LIMITS: LargeRequestLimits = {
+  // No command of format levels 1 and 2 is large.
+  wholeBytesMax: COMMAND_BYTES_MAX,
+  partBytes: 1 * MIB,
+  extraMs: 60_000,
+};
+
+/** A request with more arguments is large, because an entry counts the arguments of a command in 16 bits. */
+const WHOLE_ARGUMENTS_MAX = 32_768;
+
+/** The maximum size of a command or a message that is assembled from parts. Internal commands may reach it. */
+export const ASSEMBLED_BYTES_MAX: number = 320 * MIB;
+
+/** The size of the arguments in an entry or a message, where each has a length of four bytes. */
+export function encodedBytesOf(args: readonly Uint8Array[]): number {
+  let bytes = 4 * args.length;
+  for (let at = 0; at < args.length; at += 1) bytes += (args[at] as Uint8Array).length;
+  return bytes;
+}
+
+export const isLargeRequest = (args: readonly Uint8Array[], { wholeBytesMax }: LargeRequestLimits): boolean =>
+  args.length > WHOLE_ARGUMENTS_MAX || encodedBytesOf(args) > wholeBytesMax;

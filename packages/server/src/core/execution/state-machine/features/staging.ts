@@ -1,0 +1,141 @@
+import { ByteReader, ByteWriter, bytesEqual, mark } from "../../../base/index.ts";
+import { errorReply, OK, type Reply } from "../../commands/index.ts";
+import { type CommandPart, decodeAssembledCommand, decodeCommandPart } from "../command-parts.ts";
+import type { CommandView } from "../entry.ts";
+import {
+  InternalRequest,
+  type JobReplica,
+  type JobServices,
+  type LeaderJob,
+  type ShardFeature,
+  type ShardState,
+} from "../feature.ts";
+import { DROP_STAGED } from "../internal-commands.ts";
+import { NO_LIMITS } from "../row-context.ts";
+
+type Operation = "stagePart" | "runStaged" | "dropStaged";
+
+/** The system row with the id and the size of the staged command. Each part is a row named by its offset. */
+const ROW = "staged";
+const PART_PREFIX = "staged:";
+
+const PART_MISSING = errorReply("TRYAGAIN", "A part of the large command was lost: the command had no effect");
+
+interface Staged {
+  readonly id: Uint8Array;
+  /** The parts are copied to their final position when they arrive, and their rows are views of this buffer. */
+  readonly bytes: Uint8Array;
+  receivedBytes: number;
+}
+
+/**
+ * Assembles a command that is too large for one entry. The leader logs its parts, between which other commands may
+ * pass, and then `runStaged`, which carries the command's slot and session. Parts have no effect of their own, so the
+ * command takes effect atomically and once, like any other.
+ *
+ * A shard stages one command at a time. The parts are system rows, so they survive restarts, snapshots and FLUSHALL.
+ */
+export class StagingFeature implements ShardFeature<Operation> {
+  readonly #state: ShardState;
+  #staged: Staged | undefined;
+  /** The command that `resolve` has replaced by the staged one, until it is done. */
+  #running: CommandView | undefined;
+
+  constructor(state: ShardState) {
+    const { keyspace } = state;
+    this.#state = state;
+    const row = keyspace.system(ROW);
+    if (row === undefined) return;
+    const input = new ByteReader(row);
+    const staged = { id: input.block(), bytes: new Uint8Array(input.u32()), receivedBytes: 0 };
+    for (const name of keyspace.systemNames(PART_PREFIX)) {
+      const part = keyspace.system(name) as Uint8Array;
+      staged.bytes.set(part, Number(name.slice(PART_PREFIX.length)));
+      staged.receivedBytes += part.length;
+    }
+    mark("staging: parts loaded");
+    this.#staged = staged;
+  }
+
+  readonly operations: ShardFeature<Operation>["operations"] = {
+    stagePart: ({ args }) => this.#stage(decodeCommandPart(args)),
+    // This handler runs only if `resolve` has found no complete command.
+    runStaged: () => PART_MISSING,
+    dropStaged: ({ args: [id] }) => {
+      if (this.#withId(id as Uint8Array) !== undefined) this.#drop();
+      return OK;
+    },
+  };
+
+  /**
+   * Replaces the opcode and the arguments of a `runStaged` operation by those of the staged command. The apply loop
+   * calls this before the guards, so nothing else can tell that the command came in parts.
+   */
+  resolve(command: CommandView): void {
+    const staged = this.#withId(command.args[0] as Uint8Array);
+    if (staged === undefined || staged.receivedBytes < staged.bytes.length) return;
+    mark("staging: command assembled");
+    const { opcode, args } = decodeAssembledCommand(staged.bytes);
+    command.opcode = opcode;
+    command.args = args;
+    this.#running = command;
+  }
+
+  /** The apply loop calls this after every command. The parts stay until then, because the command may restart. */
+  commandDone(): void {
+    if (this.#running === undefined) return;
+    // A single view of an argument would keep the whole buffer alive.
+    this.#running.args = [];
+    this.#running = undefined;
+    this.#state.context.begin(NO_LIMITS);
+    this.#drop();
+  }
+
+  #withId(id: Uint8Array): Staged | undefined {
+    return this.#staged !== undefined && bytesEqual(this.#staged.id, id) ? this.#staged : undefined;
+  }
+
+  #stage({ id, totalBytes, offset, bytes }: CommandPart): Reply {
+    if (offset === 0) this.#begin(id.slice(), totalBytes);
+    const staged = this.#withId(id);
+    if (staged?.receivedBytes !== offset) return PART_MISSING;
+    staged.bytes.set(bytes, offset);
+    staged.receivedBytes += bytes.length;
+    this.#state.keyspace.putSystem(PART_PREFIX + offset, staged.bytes.subarray(offset, staged.receivedBytes), true);
+    return OK;
+  }
+
+  #begin(id: Uint8Array, totalBytes: number): void {
+    if (this.#staged !== undefined) this.#drop();
+    this.#staged = { id, bytes: new Uint8Array(totalBytes), receivedBytes: 0 };
+    const out = new ByteWriter();
+    out.block(id);
+    out.u32(totalBytes);
+    this.#state.keyspace.putSystem(ROW, out.copy());
+  }
+
+  #drop(): void {
+    const { keyspace } = this.#state;
+    for (const name of keyspace.systemNames(ROW)) keyspace.deleteSystem(name);
+    this.#staged = undefined;
+  }
+
+  /** Garbage collection: the leader drops parts that it is not going to complete, such as those of a former leader. */
+  leaderJobs(_node: JobServices, replica: JobReplica): readonly LeaderJob[] {
+    let inFlight: InternalRequest | undefined;
+    const tick = (): void => {
+      if (this.#staged === undefined || inFlight !== undefined || !replica.accepts || replica.isStaging) return;
+      mark("staging: abandoned parts dropped");
+      // The outcome does not matter, because the next tick looks at the state again.
+      const request = new InternalRequest(DROP_STAGED, [this.#staged.id], () => {
+        if (inFlight === request) inFlight = undefined;
+      });
+      inFlight = request;
+      replica.submitWrite(request, request.args);
+    };
+    const leadershipLost = (): void => {
+      inFlight = undefined;
+    };
+    return [{ tick, leadershipLost }];
+  }
+}

@@ -1,0 +1,16 @@
+/**
+ * The kinds of messages between nodes (docs/formats/messages.md). The values are part of the wire format: never reuse
+ * one.
+ */
+export const MessageTag = {
+  raft: 1,
+  transfer: 2,
+  forward: 3,
+  forwardReply: 4,
+  hints: 5,
+  mapRequest: 6,
+  map: 7,
+  published: 8,
+  members: 9,
+  part: 10,
+} as const;

@@ -1,0 +1,119 @@
+import {
+  ASSEMBLED_BYTES_MAX,
+  ENTRY_COST_MAX,
+  type LargeRequestLimits,
+  LEVEL_3,
+  mark,
+  type Term,
+} from "../../base/index.ts";
+import { type ErrorReply, err, errorReply } from "../../execution/commands/index.ts";
+import {
+  assembledBytesOf,
+  CommandSplitter,
+  EntryEncoder,
+  Opcode,
+  originAt,
+} from "../../execution/state-machine/index.ts";
+import { Batch, rejectUnproposed } from "./batches.ts";
+import type { Rerouted } from "./types.ts";
+
+/** The parts that may be proposed and not applied. An ordinary write waits for at most these. */
+const PARTS_IN_FLIGHT_MAX = 4;
+/** The limit for the size of the large writes that wait in one replica. The senders' input limits keep it far lower. */
+const WAITING_BYTES_MAX: number = 3 * ASSEMBLED_BYTES_MAX;
+
+const TOO_MANY = errorReply("CLUSTERDOWN", "Too many large writes wait for the shard: this one had no effect");
+const TOO_LARGE = err(`the command is longer than the ${ASSEMBLED_BYTES_MAX} bytes that the log can take`);
+
+interface LargeWrite extends Rerouted {
+  readonly bytes: number;
+}
+
+/**
+ * The writes of a leader that are too large for one entry. They are proposed one after the other, each as a series of
+ * parts and a final `runStaged` (see `StagingFeature`). Ordinary writes overtake them.
+ *
+ * Only the final entry can take effect. Until it is proposed, a write may be rerouted or failed at any time.
+ */
+export class LargeWrites {
+  readonly #limits: LargeRequestLimits;
+  #waiting: LargeWrite[] = [];
+  /** The progress of the first waiting write. */
+  #attempt: { readonly term: Term; readonly splitter: CommandSplitter } | undefined;
+  #attempts = 0;
+  /** A part that the Raft core had no room for. */
+  #dropped: Batch | undefined;
+  /** The batches that are in the log and not applied yet. */
+  inFlight = 0;
+
+  constructor(limits: LargeRequestLimits) {
+    this.#limits = limits;
+  }
+
+  get isEmpty(): boolean {
+    return this.#waiting.length === 0;
+  }
+
+  get isNextDue(): boolean {
+    return this.#waiting.length > 0 && this.inFlight < PARTS_IN_FLIGHT_MAX;
+  }
+
+  add(write: Rerouted): void {
+    const bytes = assembledBytesOf(write.args);
+    if (bytes > ASSEMBLED_BYTES_MAX) return rejectUnproposed(write.request, TOO_LARGE);
+    const waitingBytes = this.#waiting.reduce((sum, other) => sum + other.bytes, bytes);
+    if (waitingBytes > WAITING_BYTES_MAX) return rejectUnproposed(write.request, TOO_MANY);
+    this.#waiting.push({ ...write, bytes });
+  }
+
+  /** Returns the next batch to propose. `isNextDue` must be true. */
+  next(term: Term, logTimeMs: number, nowMs: number): Batch {
+    const write = this.#waiting[0] as LargeWrite;
+    const { request, args } = write;
+    // Another leader may have replaced the parts of an earlier term.
+    if (this.#attempt?.term !== term) {
+      this.#attempts += 1;
+      this.#attempt = { term, splitter: new CommandSplitter(request.spec.opcode, args, term, this.#attempts) };
+      this.#dropped = undefined;
+    }
+    const dropped = this.#dropped;
+    this.#dropped = undefined;
+    if (dropped !== undefined) return dropped;
+    const { splitter } = this.#attempt;
+    const encoder = new EntryEncoder();
+    const totals = { growth: 0, cost: 0, cumulativeBytesBefore: 0, arrivedMs: nowMs };
+    if (!splitter.isDone) {
+      encoder.add(Opcode.stagePart, request.slot, undefined, splitter.next(this.#limits.partBytes));
+      return new Batch(encoder.finish(logTimeMs), [], totals, write);
+    }
+    this.#removeFirst(1);
+    encoder.add(Opcode.runStaged, request.slot, originAt(LEVEL_3, request.origin), [splitter.id]);
+    const arrivedMs = nowMs + this.#limits.extraMs;
+    return new Batch(encoder.finish(logTimeMs), [request], { ...totals, cost: ENTRY_COST_MAX, arrivedMs }, write);
+  }
+
+  /** The Raft core was full and has dropped this batch. If it is a part of the first write, `next` returns it again. */
+  retry(batch: Batch): void {
+    if (batch.largeWrite === undefined || batch.largeWrite !== this.#waiting[0]) return;
+    mark("replica: part proposed again");
+    this.#dropped = batch;
+  }
+
+  /** Removes and returns all writes whose final entry has not been proposed. */
+  takeAll(): Rerouted[] {
+    return this.#removeFirst(this.#waiting.length);
+  }
+
+  /** Fails the writes that have waited too long. `arrivedBeforeMs` is the limit for ordinary writes. */
+  expire(arrivedBeforeMs: number, reply: ErrorReply): void {
+    while ((this.#waiting[0]?.arrivedMs ?? Number.POSITIVE_INFINITY) < arrivedBeforeMs - this.#limits.extraMs) {
+      for (const { request } of this.#removeFirst(1)) rejectUnproposed(request, reply);
+    }
+  }
+
+  #removeFirst(count: number): LargeWrite[] {
+    this.#attempt = undefined;
+    this.#dropped = undefined;
+    return this.#waiting.splice(0, count);
+  }
+}
