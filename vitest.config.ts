@@ -33,8 +33,8 @@ const LIMITS = { testTimeout: 300_000, hookTimeout: 180_000 } as const;
  */
 const PROCESSES_WORKERS = Math.ceil(1.5 * availableParallelism());
 /**
- * On a shared CI machine a process may stall for longer than a test can wait, so tests of real processes are retried there.
- * The reporter names each test that needed a retry. Unit tests, and all tests outside CI, get one attempt.
+ * On a shared CI machine a process may stall for longer than a test can wait, so tests of real processes are retried
+ * there. The reporter names each test that needed a retry. Unit tests, and all tests outside CI, get one attempt.
  */
 const PROCESSES_RETRIES = process.env["CI"] === "true" ? 2 : 0;
 

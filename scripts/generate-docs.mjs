@@ -102,6 +102,13 @@ export function errorsPage(catalogue) {
   return `${lines.join("\n")}\n`;
 }
 
+/** Joins a setting's descriptions for `node` and for `start`. A first clause that both share is printed once. */
+function settingDescription({ help, startHelp }) {
+  if (startHelp === undefined) return help;
+  const shared = `${help.split("; ")[0]}; `;
+  return `${help}; for \`start\`: ${startHelp.startsWith(shared) ? startHelp.slice(shared.length) : startHelp}`;
+}
+
 /** Describes the values that a setting accepts. */
 function valuesOf(setting) {
   switch (setting.type) {
@@ -176,8 +183,7 @@ export function configurationPage(settings) {
     );
     for (const name of names) {
       const setting = SETTINGS[name];
-      const help =
-        setting.startHelp === undefined ? setting.help : `${setting.help}; for \`start\`: ${setting.startHelp}`;
+      const help = settingDescription(setting);
       const columns = [
         `\`${name}\``,
         `\`${flagName(name)}\``,

@@ -1,4 +1,5 @@
-// Runs before every test file. With a fixed seed a counterexample fails every run, and a retry cannot turn it into a pass.
+// Runs before every test file. With a fixed seed a counterexample fails every run, and a retry cannot turn it into a
+// pass.
 import fc from "fast-check";
 
 const DEFAULT_SEED = 1;

@@ -1,4 +1,5 @@
-// npm test: install, build, and run every test but the long suites. Arguments go to vitest (a path, -t NAME, --project unit).
+// npm test: install, build, and run every test but the long suites. Arguments go to vitest (a path, -t NAME, --project
+// unit).
 import { spawnSync } from "node:child_process";
 import { join } from "node:path";
 import { prepare, root } from "./prepare.mjs";

@@ -6,8 +6,8 @@ const notice = read("server/wasm/NOTICE");
 
 const ROOT = "sherd-raft-core";
 /**
- * Dependencies that are not linked, which Cargo.lock does not tell: macros, build scripts, and crates for other targets.
- * `cargo tree --target wasm32-unknown-unknown -e normal,no-proc-macro` shows whether a new crate belongs here.
+ * Dependencies that are not linked, which Cargo.lock does not tell: macros, build scripts, and crates for other
+ * targets. `cargo tree --target wasm32-unknown-unknown -e normal,no-proc-macro` shows whether a new crate belongs here.
  */
 const NOT_LINKED = ["getset", "prost-derive", "protobuf-build", "thiserror-impl", "zerocopy-derive", "libc", "wasi"];
 

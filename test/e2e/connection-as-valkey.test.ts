@@ -7,8 +7,9 @@ import { TestCluster } from "../harness/cluster.ts";
 import { startRedis } from "../harness/redis.ts";
 
 /**
- * Compares the bytes on a connection with those of Valkey: pushed messages, MONITOR, INFO and blocking commands. The comparisons of
- * single commands cannot see these, because they pair one RESP2 reply with each command and run on one shard's state machine.
+ * Compares the bytes on a connection with those of Valkey: pushed messages, MONITOR, INFO and blocking commands. The
+ * comparisons of single commands cannot see these, because they pair one RESP2 reply with each command and run on one
+ * shard's state machine.
  */
 const hasValkey = valkeyVersion() !== undefined;
 const compared = test.skipIf(!hasValkey);

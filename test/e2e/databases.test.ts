@@ -9,8 +9,8 @@ import {
 import { TestCluster } from "../harness/cluster.ts";
 
 /**
- * A cluster of one shard beside a redis-server: the same commands on any keys and databases, one by one and in transactions, with nodes
- * that are killed in between. Every answer is compared, and then all that is there.
+ * A cluster of one shard beside a redis-server: the same commands on any keys and databases, one by one and in
+ * transactions, with nodes that are killed in between. Every answer is compared, and then all that is there.
  */
 const KEYS = ["a", "b", "c", "{a}d"];
 const DATABASES = ["0", "1", "2"];

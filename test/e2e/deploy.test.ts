@@ -1,4 +1,4 @@
-/** What deploy/ holds is started here: the same commands, settings and paths, in a temporary directory and on loopback. */
+/** Runs the files of deploy/ with the same commands, settings and paths, in a temporary directory and on loopback. */
 
 import { spawnSync } from "node:child_process";
 import { copyFileSync, existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";

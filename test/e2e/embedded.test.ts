@@ -53,7 +53,7 @@ test.each([
   const place = [join(newDirectory(), "data"), ...(await freePorts(5))].join(" ");
   const { code, output } = await run(execPath, args, { env: { ...env, EMBED_ONCE: place }, cwd: here("../..") });
   expect(output).toContain("embedded\n");
-  // Node warns of files that one thread opens and another closes: it would close their numbers again, whosever they are.
+  // Node warns if one thread opens a file and another closes it, because it would close the descriptor a second time.
   expect(output).not.toContain("File descriptor");
   expect(code).toBe(0);
 });

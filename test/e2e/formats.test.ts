@@ -11,8 +11,9 @@ import { eventually } from "../harness/wait.ts";
 const DATA = fileURLToPath(new URL("data", import.meta.url));
 
 /**
- * `level-N.tar.gz` holds the data directory of a node that was killed, written by the release that docs/formats names for the level,
- * and a JSON file with what the node answered before. Some rows are in SSTables and some only in the write-ahead log.
+ * `level-N.tar.gz` holds the data directory of a node that was killed, written by the release that docs/formats names
+ * for the level, and a JSON file with what the node answered before. Some rows are in SSTables and some only in the
+ * write-ahead log.
  */
 class OldDirectory {
   readonly path: string = mkdtempSync(join(tmpdir(), "sherd-formats-"));

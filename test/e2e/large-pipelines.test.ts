@@ -17,7 +17,10 @@ const VALUE = "v".repeat(100_000);
 const GETS = 200;
 const MORE_COMMANDS = 30_000;
 
-/** Does what synchronous clients do: writes everything, and only then reads. Both directions exceed the sockets' buffers. */
+/**
+ * Does what synchronous clients do: writes everything, and only then reads. Both directions exceed the sockets'
+ * buffers.
+ */
 async function writeThenRead(socket: Socket): Promise<void> {
   onTestFinished(() => void socket.destroy());
   socket.pause();

@@ -27,7 +27,8 @@ test("the README's five minutes, as printed", { timeout: START_MS_MAX + SCRIPT_M
   expect(start).toMatch(/^npm start\b/);
   expect(promised.length).toBeGreaterThan(3);
 
-  // The page names sherd's own ports and ./data, which may be in use here: the commands get a loopback and a disk of their own.
+  // The page names sherd's own ports and ./data, which may be in use here: the commands get a loopback and a disk of
+  // their own.
   mkdirSync(join(root, "data"), { recursive: true });
   const alone = "ip link set lo up && mount -t tmpfs none data";
   const possible = await run("unshare", ["--net", "--mount", "sh", "-c", alone], { cwd: root });

@@ -159,8 +159,8 @@ function damageMiddle(path: string): void {
 const hasRecords = (path: string): boolean => middleOfRecords(readFileSync(path)) > SEGMENT_HEADER_BYTES;
 
 /**
- * In the middle of the records, a byte that is not 0: nobody looks at the zeros behind a header, between frames, and where a segment is
- * filled ahead of time.
+ * Returns the offset of a nonzero byte in the middle of the records. Recovery ignores the zeros after a header, between
+ * frames, and in the preallocated part of a segment.
  */
 function middleOfRecords(content: Uint8Array): number {
   let end = content.length;

@@ -32,10 +32,10 @@ function plainClient(nodes: readonly NodeSpec[]): { readonly call: Call; end(): 
     }
     return connection;
   };
-  const call: Call = async (...words) => {
+  const call: Call = async (...argv) => {
     for (let attempt = 1; ; attempt += 1) {
       try {
-        const reply = await to().call(words);
+        const reply = await to().call(argv);
         if (!(reply instanceof RespError)) return reply instanceof Uint8Array ? new TextDecoder().decode(reply) : reply;
         if (reply.kind !== "MOVED" || attempt >= ATTEMPTS_MAX) throw reply;
         address = reply.message.split(" ").at(-1) as string;

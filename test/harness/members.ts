@@ -39,15 +39,15 @@ export async function waitUntilHealthy(cluster: TestCluster, names: readonly str
 }
 
 /** Runs `sherd cluster` with the given arguments, and retries until the command succeeds. Resolves with its output. */
-export async function runClusterCommand(cluster: TestCluster, ...words: readonly string[]): Promise<string> {
+export async function runClusterCommand(cluster: TestCluster, ...argv: readonly string[]): Promise<string> {
   let before = "";
-  return await eventually(`"${words.join(" ")}" to be taken`, SETTLE_MS, async () => {
+  return await eventually(`"${argv.join(" ")}" to be taken`, SETTLE_MS, async () => {
     // The command goes to the last running node, because the tests remove nodes from the start of the list.
     const name = cluster.names.findLast((candidate) => cluster.isRunning(candidate)) as string;
-    const args = [SHERD_CLI, "cluster", ...words, "--http-port", `${cluster.node(name).httpPort}`];
+    const args = [SHERD_CLI, "cluster", ...argv, "--http-port", `${cluster.node(name).httpPort}`];
     const { code, output } = await run(process.execPath, args, { timeoutMs: ATTEMPT_MS_MAX });
     // An earlier attempt took effect although its reply was late, and the node has left since then.
-    const isGone = words[0] === "remove" && before !== "" && output.includes("no node of the cluster is called");
+    const isGone = argv[0] === "remove" && before !== "" && output.includes("no node of the cluster is called");
     if (code !== 0 && !isGone) {
       before = output;
       throw new Error(output);

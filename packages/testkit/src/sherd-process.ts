@@ -9,7 +9,9 @@ export interface ExitStatus {
   readonly signal: NodeJS.Signals | null;
 }
 
-/** A `sherd` child process. A supervised node exits when its IPC channel closes, so it does not outlive this process. */
+/**
+ * A `sherd` child process. A supervised node exits when its IPC channel closes, so it does not outlive this process.
+ */
 export class SherdProcess {
   readonly #child: ChildProcess;
   /** The combined standard output and standard error. */

@@ -1,4 +1,5 @@
-// Loaded before a node. V8 tells only of the first buffer that is detached in a thread: if it tells of this one, none was before.
+// Loaded before a node. V8 reports only a thread's first detached buffer, so reporting this one proves that there was
+// no earlier one.
 import { setFlagsFromString } from "node:v8";
 
 process.on("exit", () => {

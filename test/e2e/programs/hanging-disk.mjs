@@ -1,5 +1,5 @@
-// Preloaded into a node: when HANG_WHEN exists, the next write of its log goes to a pipe that nobody reads, and so really
-// keeps a thread of the process in the kernel.
+// Preloaded into a node: when HANG_WHEN exists, the next write of its log goes to a pipe that nobody reads, and so
+// really keeps a thread of the process in the kernel.
 import fs from "node:fs";
 import { syncBuiltinESMExports } from "node:module";
 import { env } from "node:process";

@@ -44,8 +44,8 @@ async function load(file: string, options: RespOptions): Promise<ExitCode> {
   const connection = await openConnection(respAddress(options));
   try {
     for (const { name, rules } of users) {
-      const words = ["reset", ...rules.split(" ")].map(latin1Bytes);
-      mustBeOk(name, await connection.call(["ACL", "SETUSER", latin1Bytes(name), ...words]));
+      const modifiers = ["reset", ...rules.split(" ")].map(latin1Bytes);
+      mustBeOk(name, await connection.call(["ACL", "SETUSER", latin1Bytes(name), ...modifiers]));
     }
   } finally {
     connection.destroy();

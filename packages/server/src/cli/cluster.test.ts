@@ -24,12 +24,12 @@ async function cluster(newest: readonly Level[], reply = "+OK", hasLeaders = tru
   let level = LEVEL_1;
   const resp = createServer((socket) =>
     socket.on("data", (bytes) => {
-      const words = bytes
+      const argv = bytes
         .toString()
         .split("\r\n")
         .filter((word) => /^[^*$]/.test(word));
-      if (words[0] !== "CLUSTER") return void socket.write("+PONG\r\n");
-      asked.push(words.join(" "));
+      if (argv[0] !== "CLUSTER") return void socket.write("+PONG\r\n");
+      asked.push(argv.join(" "));
       if (reply === "+OK") level = LEVEL_NEWEST;
       socket.write(`${reply}\r\n`);
     }),

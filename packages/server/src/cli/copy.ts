@@ -81,7 +81,10 @@ async function copyStore(source: Store, target: Store, existing: Existing): Prom
   return data.isComplete(written) ? EXIT.ok : EXIT.no;
 }
 
-/** Redirects all records to the database that `--to` names, if it names one. Keys of several databases could collide there. */
+/**
+ * Redirects all records to the database that `--to` names, if it names one. Keys of several databases could collide
+ * there.
+ */
 function intoDatabase(sink: Sink, database: number | undefined, sources: readonly number[]): Sink {
   if (database === undefined) return sink;
   const seen = new Set(sources);

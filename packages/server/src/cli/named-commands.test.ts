@@ -42,19 +42,17 @@ function linesFor(text: string): string[] {
 }
 
 /** Returns the problem with the arguments of a `sherd` command line, if there is one. */
-function problemOf(sherd: Command, words: readonly string[]): string | undefined {
+function problemOf(sherd: Command, argv: readonly string[]): string | undefined {
   let command = sherd;
   let at = 0;
-  for (; at < words.length; at += 1) {
-    const next = command.commands.find(
-      (one) => one.name() === words[at] || one.aliases().includes(words[at] as string),
-    );
+  for (; at < argv.length; at += 1) {
+    const next = command.commands.find((one) => one.name() === argv[at] || one.aliases().includes(argv[at] as string));
     if (next === undefined) break;
     command = next;
   }
   // A placeholder such as `sherd ${command}` matches any subcommand.
-  if (command === sherd && !/^(-|\$)/.test(words[0] ?? "")) return `there is no \`sherd ${words[0]}\``;
-  const flags = words.slice(at).flatMap((word) => /^--[a-z][a-z-]*/.exec(word) ?? []);
+  if (command === sherd && !/^(-|\$)/.test(argv[0] ?? "")) return `there is no \`sherd ${argv[0]}\``;
+  const flags = argv.slice(at).flatMap((word) => /^--[a-z][a-z-]*/.exec(word) ?? []);
   const known = ["--help", "--version", ...command.options.flatMap(({ long }) => long ?? [])];
   const unknown = flags.find((flag) => !known.includes(flag));
   return unknown && `\`sherd ${command.name()}\` has no ${unknown}`;

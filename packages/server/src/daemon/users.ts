@@ -37,8 +37,8 @@ export function usersOfSettings(
       `requirePass is set, and ${aclFile} also defines the default user: use only one of them.`,
     );
   }
-  const words = ["resetpass", hashPasswordModifier(utf8Bytes(`>${requirePass}`), platformSecrets)];
-  const changed = changeRules(DEFAULT_USER_RULES, words);
+  const modifiers = ["resetpass", hashPasswordModifier(utf8Bytes(`>${requirePass}`), platformSecrets)];
+  const changed = changeRules(DEFAULT_USER_RULES, modifiers);
   if ("problem" in changed) throw new SherdError("SHERD_CONFIG_INVALID", `requirePass: ${changed.problem}.`);
   return [...(users ?? []), { name: DEFAULT_USER, rules: changed.rules }];
 }

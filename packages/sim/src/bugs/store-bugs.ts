@@ -316,8 +316,9 @@ export const repliesOverwritten: Sabotage = inSpaces((keyspace) => {
 });
 
 /**
- * A batch that bypassed the engine's log counts as durable, even for `Store.flushToTables`, before its SSTable exists. The
- * table is delayed until the next batch needs the memory. Otherwise it would be written before the WAL drops anything.
+ * A batch that bypassed the engine's log counts as durable, even for `Store.flushToTables`, before its SSTable exists.
+ * The table is delayed until the next batch needs the memory. Otherwise it would be written before the WAL drops
+ * anything.
  */
 export const tableNotAwaited: Sabotage = {
   database(database) {

@@ -79,7 +79,9 @@ export class PossibleStates {
     this.#all = states.map(({ keys }) => ({ keys, pending: [] }));
   }
 
-  /** The keys whose contents differ between states. `places` are all keys of the client, so equal states can be merged. */
+  /**
+   * The keys whose contents differ between states. `places` are all keys of the client, so equal states can be merged.
+   */
   uncertain(places: readonly Place[]): Place[] {
     if (this.#all.length === 1) return [];
     const differs = ({ key, database }: Place): boolean =>

@@ -1,6 +1,6 @@
 /**
- * Byte streams between simulated nodes, on which the production `core/transport` runs. This folder does not parse frames,
- * and reads only the first byte of a message.
+ * Byte streams between simulated nodes, on which the production `core/transport` runs. This folder does not parse
+ * frames, and reads only the first byte of a message.
  *
  * Fault model
  * - Streams are delayed, split into chunks, and broken at any byte, even within a frame. Their bytes are never altered.

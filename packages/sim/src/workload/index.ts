@@ -6,7 +6,8 @@
  * - Written values are unique. A retry is a separate operation with its own value.
  * - A rejection is trusted: the operation had no effect and never will.
  * - The arguments of a request are overwritten when the request completes.
- * - Clients speak RESP to production connections (`core/service/connection`), over streams that arrive in arbitrary chunks.
+ * - Clients speak RESP to production connections (`core/service/connection`), over streams that arrive in arbitrary
+ *   chunks.
  */
 
 export { ATOMIC_KEYS } from "./atomic-read-client.ts";

@@ -69,8 +69,8 @@ redis.call('hpexpire', KEYS[1], ARGV[2], 'fields', 1, 'f')
 redis.call('select', ${DATABASES[1]}) redis.call('del', KEYS[1]) redis.call('hset', KEYS[1], 'f', 'other')`;
 
 /**
- * Watches a hash that then changes without a write: by SWAPDB, or because a field expires. If two reads between WATCH and EXEC
- * differ, EXEC must abort.
+ * Watches a hash that then changes without a write: by SWAPDB, or because a field expires. If two reads between WATCH
+ * and EXEC differ, EXEC must abort.
  */
 export class SilentChangeWatcher extends Level3Client {
   #rounds = 0;

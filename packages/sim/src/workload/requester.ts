@@ -40,7 +40,10 @@ const commandsOf = (request: Request): readonly Argv[] =>
 
 const encode = ([name = "", ...args]: Argv): Uint8Array => encodeCommand([name, ...args.map(latin1Bytes)]);
 
-/** Sends pipelines of requests to one database on the forwarding port, one pipeline at a time, and reports their outcomes. */
+/**
+ * Sends pipelines of requests to one database on the forwarding port, one pipeline at a time, and reports their
+ * outcomes.
+ */
 export class Requester {
   readonly #dependencies: ClientDependencies;
   readonly #random: Random;

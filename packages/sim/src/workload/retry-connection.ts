@@ -10,7 +10,10 @@ const MOVE_PROBABILITY = 0.2;
 const PATIENCE_MS = [200, 12_000] as const;
 /** The delay between two pipelines. */
 const GATHER_MS = [20, 400] as const;
-/** The share of pipelines whose connection breaks when a reply arrives, so that most of their commands have taken effect. */
+/**
+ * The share of pipelines whose connection breaks when a reply arrives, so that most of their commands have taken
+ * effect.
+ */
 const BREAK_PROBABILITY = 0.35;
 /** In half of those cases the client stays away so long that the shard may flush and restart before the retry. */
 const AWAY_MS = [500, 3_000] as const;

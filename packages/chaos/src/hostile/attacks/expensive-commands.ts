@@ -23,7 +23,7 @@ function pipeline(times: number, commands: readonly Command[]): Buffer {
 }
 
 const expensiveCommands: Attack = {
-  name: "costly commands",
+  name: "expensive commands",
   what: "short commands that cause the most work: LCS, BITOP, SETRANGE, MGET of many keys, EXEC of 10,000",
   run: (context, tally) =>
     runConcurrently(times(context, 60), 4, async (n) => {
@@ -62,7 +62,7 @@ const EXPENSIVE_READS: readonly (readonly Command[])[] = [
 ];
 
 const expensiveReads: Attack = {
-  name: "pipelines of costly reads",
+  name: "pipelines of expensive reads",
   what:
     "100 connections with 4,096 reads each (LCS, BITCOUNT and BITPOS of 8 MiB, EXEC of 17 BITCOUNT), far more than can be " +
     "answered, for twenty seconds; meanwhile another client sends one BITCOUNT",
@@ -123,7 +123,7 @@ const EXPENSIVE_WRITES: readonly (readonly Command[])[] = [
 ];
 
 const expensiveWrites: Attack = {
-  name: "pipelines of costly writes",
+  name: "pipelines of expensive writes",
   what: "pipelines of eight writing EXECs, each close to the work limit (SETRANGE on 8 MiB, LCS, BITFIELD)",
   async run(context, tally) {
     await put(context, key("short"), Buffer.alloc(1_440, 1), tally);

@@ -31,8 +31,8 @@ const FINISH = "Run `sherd cluster upgrade --finish` before it is written again"
 
 /**
  * Finds collections to which format level 2 assigned the same id, or an id that it will assign again
- * (`core/storage/btree/value-id.ts`). Collections that already share a page have lost data. The others are at risk below format
- * level 3 and safe from then on.
+ * (`core/storage/btree/value-id.ts`). Collections that already share a page have lost data. The others are at risk
+ * below format level 3 and safe from then on.
  */
 export async function checkValueIds(rows: StoredRows, report: (problem: ValueProblem) => void): Promise<void> {
   const spaces = await new Promise<readonly StoredKeyspace[]>((resolve) => rows.keyspaces(resolve));

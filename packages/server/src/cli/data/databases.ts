@@ -20,8 +20,8 @@ export async function databasesToRead(store: Store): Promise<number[]> {
   const found = new Set(
     (await (store.topology.kind === "sherd" && store.isRouting ? countsOfEachShard(store) : databasesOf(store))).keys(),
   );
-  // A forwarding node reports what it has last heard from the leaders, which may be incomplete. So all databases are read, if the
-  // user may select them and the release has them.
+  // A forwarding node reports what it has last heard from the leaders, which may be incomplete. So all databases are
+  // read, if the user may select them and the release has them.
   const forwards = store.topology.kind === "sherd" && !store.isRouting;
   if (forwards && (await store.withConnection(store.address, (node) => node.call(["SELECT", "1"]))) === "OK") {
     for (let database = 0; database < DATABASES; database += 1) found.add(database);

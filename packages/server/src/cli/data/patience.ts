@@ -20,7 +20,9 @@ const TRANSIENT_KINDS: ReadonlySet<string> = new Set([
   "BUSY",
 ]);
 
-/** Why the store is unavailable, judging by a reply, the replies of a pipeline, or an error. Undefined: it is available. */
+/**
+ * Why the store is unavailable, judging by a reply, the replies of a pipeline, or an error. Undefined: it is available.
+ */
 export function outageOf(outcome: unknown): string | undefined {
   if (Array.isArray(outcome)) {
     return outcome.map((one) => (Array.isArray(one) ? undefined : outageOf(one))).find((cause) => cause !== undefined);
@@ -39,7 +41,9 @@ interface PendingRequest {
   outage?: { readonly sinceMs: number; readonly cause: string };
 }
 
-/** Retries idempotent requests while one store is unavailable, tells the user about it, and gives up after the timeout. */
+/**
+ * Retries idempotent requests while one store is unavailable, tells the user about it, and gives up after the timeout.
+ */
 export class Patience {
   readonly #name: string;
   readonly #options: PatienceOptions;

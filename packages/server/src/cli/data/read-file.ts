@@ -68,7 +68,10 @@ interface OpenValue {
   chunks: number;
 }
 
-/** Checks that each line is in its place, and assembles records. A value is delivered only when its last chunk has arrived. */
+/**
+ * Checks that each line is in its place, and assembles records. A value is delivered only when its last chunk has
+ * arrived.
+ */
 class SectionParser {
   /** Complete keys in all sections so far. */
   keys = 0;

@@ -17,7 +17,10 @@ export const LENGTH_COMMAND: Readonly<Record<ValueType, string>> = {
 
 type Add = (item: Item) => void;
 
-/** Reads a value of any size page by page, between WATCH and EXEC. The value is returned only if the key was not written meanwhile. */
+/**
+ * Reads a value of any size page by page, between WATCH and EXEC. The value is returned only if the key was not written
+ * meanwhile.
+ */
 export async function readPages(source: Source, key: Uint8Array, type: ValueType): Promise<Attempt> {
   const { store } = source;
   const value = new ChunkedValue(type);
@@ -48,7 +51,10 @@ async function readWatched(source: Source, pager: Pager, value: ChunkedValue): P
   return value.chunkCount === 0 ? { status: "gone" } : { status: "read", value, expiresAtMs };
 }
 
-/** Returns false if it saw a change that WATCH might miss. The initial length bounds the read of a value that keeps growing. */
+/**
+ * Returns false if it saw a change that WATCH might miss. The initial length bounds the read of a value that keeps
+ * growing.
+ */
 async function readItems(source: Source, pager: Pager, type: ValueType, add: Add): Promise<boolean> {
   if (type === "stream") return readStreamPages(pager, add);
   const { key } = pager;

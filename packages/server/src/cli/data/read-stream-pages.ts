@@ -7,9 +7,9 @@ import { compareIds, type Entry, type Pending, type StreamSource, stepsOf } from
 import type { Item } from "./value.ts";
 
 /**
- * Reads a stream page by page, and returns false if its consumer groups changed meanwhile. In Redis, WATCH does not notice
- * XREADGROUP, XACK, XCLAIM, XGROUP or XSETID. So everything but the entries is read a second time, and the hashes of both
- * readings are compared.
+ * Reads a stream page by page, and returns false if its consumer groups changed meanwhile. In Redis, WATCH does not
+ * notice XREADGROUP, XACK, XCLAIM, XGROUP or XSETID. So everything but the entries is read a second time, and the
+ * hashes of both readings are compared.
  */
 export async function readStreamPages(pager: Pager, add: (step: Item) => void): Promise<boolean> {
   const [first, second] = [createHash("sha256"), createHash("sha256")];
@@ -74,7 +74,9 @@ interface Cursor {
   readonly group: Uint8Array;
   /** Undefined when all entries have been fetched. */
   from: string | undefined;
-  /** Entries that XINFO GROUPS counted and that are not fetched yet. This bounds the read of a list that keeps growing. */
+  /**
+   * Entries that XINFO GROUPS counted and that are not fetched yet. This bounds the read of a list that keeps growing.
+   */
   unfetched: number;
   buffer: Pending[];
 }

@@ -110,7 +110,8 @@ return {all, expiries, redis.call('pexpiretime', KEYS[1])}`;
 /** Only a script can read a hash that keeps gaining fields together with their expiry times. */
 async function readGrowingHash(source: Source, key: Uint8Array): Promise<Attempt> {
   const reply = await source.store.call(key, ["EVAL_RO", READ_HASH_SCRIPT, "1", key]);
-  // The user may lack the right to run scripts, or the hash may be too large for one. The next attempt may meet no write.
+  // The user may lack the right to run scripts, or the hash may be too large for one. The next attempt may meet no
+  // write.
   if (reply instanceof RespError) return { status: "changed" };
   const { replies, expiresAtMs } = source.snapshotOf(key, listOf(reply));
   const fields = withExpiries(itemsOf("hash", bulksOf(replies[0])), listOf(replies[1]).flatMap(listOf));

@@ -28,7 +28,9 @@ const REASONS = {
   disconnected: `the connection or the leader was lost during the last of ${READ_ATTEMPTS_MAX} attempts to read it`,
 } as const;
 
-/** Reads keys of one database. The value and the expiry time of each key are from one moment. Deleted keys are skipped. */
+/**
+ * Reads keys of one database. The value and the expiry time of each key are from one moment. Deleted keys are skipped.
+ */
 export class Reader {
   readonly source: Source;
   readonly #budget: Budget = new Budget(IN_FLIGHT_BYTES_MAX);

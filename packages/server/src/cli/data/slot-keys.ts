@@ -18,7 +18,10 @@ export function keyInSlot(slot: number): Buffer {
   return tagOfSlot.get(slot) as Buffer;
 }
 
-/** One key for each server that must be asked about the whole keyspace. A single or forwarding server answers for all keys. */
+/**
+ * One key for each server that must be asked about the whole keyspace. A single or forwarding server answers for all
+ * keys.
+ */
 export function keyOfEachServer(store: Store): Buffer[] {
   const slotOfLeader = new Map(store.topology.slots.map(({ leader, from }) => [addressName(leader), from]));
   return store.isRouting ? [...slotOfLeader.values()].map(keyInSlot) : [Buffer.alloc(0)];
@@ -31,8 +34,8 @@ const STAGING_PREFIX_BYTES_MAX = KEY_BYTES_MAX - 80;
 const OPENING_BRACE = 0x7b;
 
 /**
- * Returns a function that gives unique key names in the slot of `key`, one for each step. As far as the slot and the key
- * length limit allow, they start with `key`, so that an ACL pattern such as `app:*` covers them.
+ * Returns a function that gives unique key names in the slot of `key`, one for each step. As far as the slot and the
+ * key length limit allow, they start with `key`, so that an ACL pattern such as `app:*` covers them.
  */
 export function stagingKeysOf(key: Uint8Array): (step: number) => Buffer {
   const prefix = key.subarray(0, STAGING_PREFIX_BYTES_MAX);

@@ -9,8 +9,9 @@ type Rows = readonly (readonly Uint8Array[])[];
 const LENGTH_BYTES = 4;
 
 /**
- * A temporary file that holds the chunks of one large value. It is unlinked as soon as it is open, so its space is freed
- * however the process ends. Each row is stored as the number of its parts, followed by each part's length and bytes.
+ * A temporary file that holds the chunks of one large value. It is unlinked as soon as it is open, so its space is
+ * freed however the process ends. Each row is stored as the number of its parts, followed by each part's length and
+ * bytes.
  */
 export class Spool {
   readonly #lengths: number[] = [];

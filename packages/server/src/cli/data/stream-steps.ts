@@ -9,7 +9,8 @@ import type { Item } from "./value.ts";
  *   xadd ID FIELD VALUE ...    xsetid ID entriesadded N maxdeletedid ID
  *   xclaim GROUP CONSUMER 0 ID time MS retrycount N justid force
  *
- * One step is not a command. It stands for an entry that was deleted or trimmed but is still pending, in its place among the entries:
+ * One step is not a command. It stands for an entry that was deleted or trimmed but is still pending, in its place
+ * among the entries:
  *
  *   deleted ID GROUP CONSUMER MS N ...
  */
@@ -128,7 +129,8 @@ export function* commandsOfSteps(steps: Iterable<Item>, hasCounters: boolean): G
   for (const step of steps) {
     const name = keyword(step[0]);
     if (name === "deleted") {
-      // XCLAIM needs the entry to exist. XDEL would mark the id as deleted, which is wrong for an entry that was trimmed.
+      // XCLAIM needs the entry to exist. XDEL would mark the id as deleted, which is wrong for an entry that was
+      // trimmed.
       const id = step[1] as Uint8Array;
       yield ["xadd", id, "deleted", ""];
       for (const words of claimsOf(step)) yield claim(id, words);
@@ -147,8 +149,8 @@ export function* commandsOfSteps(steps: Iterable<Item>, hasCounters: boolean): G
 }
 
 /**
- * What a step says about the stream, for comparing two streams. Delivery times and the counters behind `lag` are omitted:
- * XPENDING reports the former only approximately, and Redis before version 7 lacks the latter.
+ * What a step says about the stream, for comparing two streams. Delivery times and the counters behind `lag` are
+ * omitted: XPENDING reports the former only approximately, and Redis before version 7 lacks the latter.
  */
 export function factsOfStep(words: readonly string[]): (readonly string[])[] {
   const [name = "", first = "", second = "", , id = ""] = words;

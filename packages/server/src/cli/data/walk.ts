@@ -19,8 +19,8 @@ type TakeKeys = (keys: readonly Uint8Array[]) => Promise<void>;
 type Walk = () => Promise<void>;
 
 /**
- * Calls `take` with every key that exists from the start to the end of the scan, with several pages in flight. Each key comes
- * once, unless a Redis shrinks its hash table meanwhile.
+ * Calls `take` with every key that exists from the start to the end of the scan, with several pages in flight. Each key
+ * comes once, unless a Redis shrinks its hash table meanwhile.
  */
 export async function scanAllKeys(store: Store, take: TakeKeys): Promise<void> {
   const isRedisCluster = store.topology.kind === "cluster";
@@ -66,7 +66,10 @@ function walksOf(store: Store, take: TakeKeys): Walk[] {
 
 type Range = Pick<SlotRange, "from" | "to">;
 
-/** Splits the shards' ranges. Neighbours in the result belong to different shards, so that several leaders work at a time. */
+/**
+ * Splits the shards' ranges. Neighbours in the result belong to different shards, so that several leaders work at a
+ * time.
+ */
 function splitRanges(ranges: readonly Range[]): Range[] {
   const split: Range[] = [];
   for (let offset = 0; offset < SLOT_COUNT; offset += WALK_SLOTS_MAX) {

@@ -23,8 +23,8 @@ export interface WrittenExport {
 }
 
 /**
- * Writes an export of what `fill` gives to the sink. A file is written under a temporary name and renamed when it is finished
- * and synced. An export that lacks keys replaces only another export that lacks keys.
+ * Writes an export of what `fill` gives to the sink. A file is written under a temporary name and renamed when it is
+ * finished and synced. An export that lacks keys replaces only another export that lacks keys.
  */
 export function writeExport(path: string, fill: Fill, scripts: readonly Uint8Array[] = []): Promise<WrittenExport> {
   if (path === STANDARD) return writeSections(writerTo(process.stdout, "standard output"), fill, scripts);

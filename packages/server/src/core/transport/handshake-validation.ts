@@ -42,8 +42,8 @@ export class HandshakeValidator {
   readonly #otherIncarnation: Map<NodeId, string> = new Map();
 
   /**
-   * `isBootstrapped` returns true once this node has passed the bootstrap barrier: enough peers know its directory id for its
-   * replicas to vote.
+   * `isBootstrapped` returns true once this node has passed the bootstrap barrier: enough peers know its directory id
+   * for its replicas to vote.
    */
   constructor(
     clusterIds: ClusterIdCheck,

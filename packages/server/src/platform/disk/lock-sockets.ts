@@ -40,8 +40,8 @@ const socketsByDescriptor: LockSockets = socketFiles(true, ({ descriptor }, name
 );
 
 /**
- * Other Unix systems. libuv truncates or rejects an address of more than `addressBytesMax`, so a longer path is reached through a
- * short symbolic link, which exists only during the call.
+ * Other Unix systems. libuv truncates or rejects an address of more than `addressBytesMax`, so a longer path is reached
+ * through a short symbolic link, which exists only during the call.
  */
 export const socketsByLink = (addressBytesMax: number): LockSockets =>
   socketFiles(false, async ({ directory }, name, use) => {

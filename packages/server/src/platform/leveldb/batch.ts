@@ -15,8 +15,8 @@ export interface BatchSink {
 }
 
 /**
- * Encodes rows in LevelDB's batch format. They are sent in pieces through one buffer, because sending them all at once would block the node
- * for as long as it takes to copy megabytes.
+ * Encodes rows in LevelDB's batch format. They are sent in pieces through one buffer, because sending them all at once
+ * would block the node for as long as it takes to copy megabytes.
  */
 export class LevelBatch implements EngineBatch {
   rows = 0;

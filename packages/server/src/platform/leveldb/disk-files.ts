@@ -35,8 +35,8 @@ export function diskFiles(diskWorker: DiskWorker): Files {
       fdatasyncSync(file);
       if (directory !== undefined) syncDirectory(directory);
     },
-    // The opening thread closes the file: Node closes what a thread leaves open at its exit, and by then the descriptor may be
-    // another file's. This frees no space, because LevelDB closes a table before it removes it.
+    // The opening thread closes the file: Node closes what a thread leaves open at its exit, and by then the descriptor
+    // may be another file's. This frees no space, because LevelDB closes a table before it removes it.
     close: (file) => {
       written.delete(file);
       closeSync(file);

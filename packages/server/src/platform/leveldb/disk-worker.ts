@@ -11,8 +11,8 @@ export type DiskWorkerJob =
   | { readonly kind: "end"; readonly result: number };
 
 /**
- * A second thread that blocks on the disk, so that the engine's thread can serve reads while a table or a batch is being
- * synced. It also deletes files, which takes ext4 up to 90 ms for a large table.
+ * A second thread that blocks on the disk, so that the engine's thread can serve reads while a table or a batch is
+ * being synced. It also deletes files, which takes ext4 up to 90 ms for a large table.
  */
 export class DiskWorker {
   readonly #thread: Worker;

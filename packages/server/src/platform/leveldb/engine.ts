@@ -26,7 +26,9 @@ type Done = (reply: Reply) => void;
 
 /** Carries requests to the engine's thread or, in the simulator, to a `Service` in this thread. */
 export interface Transport {
-  /** Copies the request. Transferring a buffer would detach it, which slows the whole node down (docs/inside/speed.md). */
+  /**
+   * Copies the request. Transferring a buffer would detach it, which slows the whole node down (docs/inside/speed.md).
+   */
   send(request: Request): void;
   sizeBytes(done: (bytes: number) => void): void;
   /** Called when the database has closed. */

@@ -7,8 +7,8 @@ const VERSIONS = 400;
 
 /**
  * Versions of one row, kept because snapshots are open, fill many tables of a level. Then the row is quiet while others
- * are written around it. A compaction that moves the table with its newest version down alone leaves an older one above it,
- * where reads look first: LevelDB 1.20 does (google/leveldb#320).
+ * are written around it. A compaction that moves the table with its newest version down alone leaves an older one above
+ * it, where reads look first: LevelDB 1.20 does (google/leveldb#320).
  */
 test("a row is never read as it was before, though snapshots keep its versions", { timeout: 120_000 }, () => {
   const rows = new Rows(new MemoryFiles(), { memtableBytes: MIB, tableBytes: MIB });

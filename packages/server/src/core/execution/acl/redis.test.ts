@@ -65,7 +65,7 @@ const keyed: readonly string[][] = [
 const key = fc.constantFrom("a", "ab", "b", "c:1");
 const command = fc
   .tuple(fc.constantFrom(...keyed), key, key)
-  .map(([words, one, other]) => words.map((word) => (word === "K" ? one : word === "L" ? other : word)));
+  .map(([argv, one, other]) => argv.map((word) => (word === "K" ? one : word === "L" ? other : word)));
 const modifier = fc.oneof(
   { weight: 3, arbitrary: fc.constantFrom("+@all", "-@all", "allkeys", "resetkeys", "~*", "%R~*") },
   { weight: 3, arbitrary: fc.constantFrom("~a*", "%R~a*", "%W~a*", "%R~b", "%W~b", "~[a-b]", "~c:?", "%RW~ab") },
@@ -142,9 +142,9 @@ describe.skipIf(version === undefined)("as Redis", () => {
             expect(ours).toBe(theirs);
           }
           const user = readUser({ name: "u", rules: rulesOf(["off", ...accepted].join(" ")) });
-          for (const words of commands) {
-            const theirs = text(await redis.value(["ACL", "DRYRUN", "u", ...words]));
-            expect(oursAllows(user, words), `${accepted.join(" ")}: ${words.join(" ")} (Redis: ${theirs})`).toBe(
+          for (const argv of commands) {
+            const theirs = text(await redis.value(["ACL", "DRYRUN", "u", ...argv]));
+            expect(oursAllows(user, argv), `${accepted.join(" ")}: ${argv.join(" ")} (Redis: ${theirs})`).toBe(
               theirs === "OK",
             );
           }

@@ -54,8 +54,8 @@ export class Rules {
   }
 
   /**
-   * Applies one modifier of ACL SETUSER, which must have passed through `hashPasswordModifier`. Returns an error message if it
-   * is invalid.
+   * Applies one modifier of ACL SETUSER, which must have passed through `hashPasswordModifier`. Returns an error
+   * message if it is invalid.
    */
   apply(text: string): string | undefined {
     if (/^[<>]/.test(text)) return PASSWORD_TOO_LONG;

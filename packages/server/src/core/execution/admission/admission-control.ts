@@ -62,8 +62,8 @@ export class AdmissionControl {
   }
 
   /**
-   * Runs expensive work now if it is admitted. Otherwise returns undefined, and calls `runTimeSlice` when the caller should
-   * retry.
+   * Runs expensive work now if it is admitted. Otherwise returns undefined, and calls `runTimeSlice` when the caller
+   * should retry.
    */
   run<Result>(turn: ScheduledWork, work: () => Result): Result | undefined {
     if (this.#isAdmitted(turn)) return work();

@@ -19,9 +19,9 @@ export class ScriptCalls {
   omitted = 0;
   #bytes = 0;
 
-  called(database: number, words: readonly Uint8Array[]): void {
+  called(database: number, argv: readonly Uint8Array[]): void {
     if (this.#bytes > SCRIPT_CALLS_BYTES_MAX) this.omitted += 1;
-    else this.add(monitorLine(database, "lua", words));
+    else this.add(monitorLine(database, "lua", argv));
   }
 
   add(line: string): void {
@@ -61,8 +61,8 @@ export function scriptCallsOf(reply: TracedReply): ScriptCalls | undefined {
 }
 
 /** Formats a MONITOR line without its timestamp. `sender` is a client's address, or `lua`. */
-export const monitorLine = (database: number, sender: string, words: readonly Uint8Array[]): string =>
-  `[${database} ${sender}]${quotedLine(words)}`;
+export const monitorLine = (database: number, sender: string, argv: readonly Uint8Array[]): string =>
+  `[${database} ${sender}]${quotedLine(argv)}`;
 
 const ESCAPES: Readonly<Record<string, string>> = {
   "\n": "\\n",
@@ -75,10 +75,10 @@ const ESCAPES: Readonly<Record<string, string>> = {
 };
 
 /** Quotes the arguments, and truncates the line if it becomes too long. */
-function quotedLine(words: readonly Uint8Array[]): string {
+function quotedLine(argv: readonly Uint8Array[]): string {
   let line = "";
-  for (const [at, word] of words.entries()) {
-    if (line.length > MONITOR_LINE_BYTES_MAX) return `${line} "... (${words.length - at} more arguments)"`;
+  for (const [at, word] of argv.entries()) {
+    if (line.length > MONITOR_LINE_BYTES_MAX) return `${line} "... (${argv.length - at} more arguments)"`;
     line += ` ${quoted(word)}`;
   }
   return line;

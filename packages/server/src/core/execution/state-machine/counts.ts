@@ -122,14 +122,14 @@ export class KeyCounts {
   changeExpiring(slot: Slot, by: 1 | -1): void {
     const counts = this.#at(databaseOf(slot));
     counts.expiring += by;
-    assert(counts.expiring >= 0, "a shard's count of keys that end is not negative");
+    assert(counts.expiring >= 0, "a shard's count of keys with a TTL is not negative");
     counts.expiringDirty = true;
   }
 
   changeHashesWithTtls(slot: Slot, by: 1 | -1): void {
     const counts = this.#at(databaseOf(slot));
     counts.hashesWithTtls += by;
-    assert(counts.hashesWithTtls >= 0, "a shard's count of values with members that end is not negative");
+    assert(counts.hashesWithTtls >= 0, "a shard's count of hashes with field TTLs is not negative");
     counts.hashesWithTtlsDirty = true;
   }
 

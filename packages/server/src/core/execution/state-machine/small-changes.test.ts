@@ -31,7 +31,7 @@ const of = (name: string, ...rest: fc.Arbitrary<string>[]): fc.Arbitrary<Command
   fc.tuple(fc.constant(name), key, ...rest);
 const { oneof, constant } = fc;
 
-/** A value of several pages, and commands by which one member comes, goes or changes: they are done where its page stands. More go than come. */
+/** A collection of several pages, and commands that add, change or (more often) remove one element in place. */
 const FAMILIES = {
   hashes: [
     "hset",
@@ -81,7 +81,7 @@ test.each([
   const command = oneof({ weight: 30, arbitrary: small }, { weight: 1, arbitrary: others });
   fc.assert(
     fc.property(fc.array(command.filter(isWrite), { minLength: 100, maxLength: 600 }), (commands) => {
-      const lines = [filling, ...commands.map((words) => words.join(" "))];
+      const lines = [filling, ...commands.map((argv) => argv.join(" "))];
       const [alone, together] = [new Entries().raise(), new Entries().raise()];
       alone.add(...lines);
       together.add(...lines.map((line) => `exec ${line}`));

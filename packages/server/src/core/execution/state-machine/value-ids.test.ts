@@ -84,13 +84,13 @@ const command = fc.oneof(
   fc.tuple(key, fc.integer({ min: 1, max: 6 })).map(([k, n]) => `lpush ${k} ${elements("z", n, LONG)}`),
   fc.tuple(key, fc.nat(60)).map(([k, n]) => `ltrim ${k} 0 ${n}`),
   fc.tuple(key, fc.nat(3)).map(([k, n]) => `lset ${k} ${n} set-${n}`),
-  fc.tuple(fc.constantFrom("rename", "rpoplpush"), key, key).map((words) => words.join(" ")),
+  fc.tuple(fc.constantFrom("rename", "rpoplpush"), key, key).map((argv) => argv.join(" ")),
   fc.tuple(key, key).map(([from, to]) => `copy ${from} ${to} replace`),
-  fc.tuple(fc.constantFrom("del", "rpop", "persist"), key).map((words) => words.join(" ")),
+  fc.tuple(fc.constantFrom("del", "rpop", "persist"), key).map((argv) => argv.join(" ")),
   key.map((k) => `pexpire ${k} 100000`),
   key.map((k) => `lrange ${k} 0 -1`),
 );
-const inDatabase = fc.tuple(fc.constantFrom(0, 0, 1), command).map((words) => words.join(" "));
+const inDatabase = fc.tuple(fc.constantFrom(0, 0, 1), command).map((argv) => argv.join(" "));
 const step = fc.oneof(
   command,
   fc.constant("clear"),

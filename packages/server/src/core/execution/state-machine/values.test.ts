@@ -51,7 +51,7 @@ test.each([
     fc.property(entries, events, fc.boolean(), (written, happens, isExec) => {
       const log = new Entries().raise();
       for (const [at, commands] of written.entries()) {
-        const lines = commands.map((words) => words.join(" "));
+        const lines = commands.map((argv) => argv.join(" "));
         const removals = lines.filter((one) => one.startsWith("end-members"));
         const others = lines.filter((one) => !removals.includes(one));
         if (isExec) log.add(...(others.length > 0 ? [`exec ${others.join(" ; ")}`] : []), ...removals, "clear");
@@ -154,15 +154,15 @@ test.each(
       replica.apply(log);
       for (const [line, drawn] of commands) {
         const left = [...drawn];
-        const words = line.split(" ").map((word) => {
+        const argv = line.split(" ").map((word) => {
           if (word === "K") return "{k}a";
           if (word === "V") return `changed-${left[0]}`;
           return /^[FN]/.test(word) ? word.replace(/^[FN]/, left.shift() as string) : word;
         });
-        const isWrite = commandByName(latin1Bytes(words[0] as string))?.flags.includes("write");
-        if (isWrite !== true) replica.read(words.join(" "));
+        const isWrite = commandByName(latin1Bytes(argv[0] as string))?.flags.includes("write");
+        if (isWrite !== true) replica.read(argv.join(" "));
         else {
-          log.add(words.join(" "));
+          log.add(argv.join(" "));
           replica.apply(log);
         }
       }

@@ -183,7 +183,7 @@ export class Replica implements RaftEvents {
   /** Discards the log up to `to`. */
   truncate(to: Index): void {
     const { disk } = this;
-    assert(to <= disk.machine.position.index, "only what is flushed may be dropped");
+    assert(to <= disk.machine.position.index, "only flushed entries may be dropped");
     const dropped = disk.entries.filter((entry) => entry.index <= to);
     const last = dropped.at(-1);
     if (last === undefined) return;

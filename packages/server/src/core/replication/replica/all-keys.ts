@@ -10,8 +10,8 @@ const PAGE_KEYS = 10_000;
 
 /**
  * Reads all keys of a database page by page. The caller must apply nothing meanwhile, so that the pages are of one
- * moment. `withExpiries` says that some keys may have a TTL. `isOver` returns true when the keys are no longer needed and
- * the keyspace may be gone.
+ * moment. `withExpiries` says that some keys may have a TTL. `isOver` returns true when the keys are no longer needed
+ * and the keyspace may be gone.
  */
 export function readAllKeys(
   store: Pick<Store, "keys">,

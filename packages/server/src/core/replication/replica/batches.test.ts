@@ -4,8 +4,8 @@ import { type CommandSpec, commandByName } from "../../execution/commands/index.
 import { BatchBuilder, ENTRY_BYTES_TARGET } from "./batches.ts";
 
 function add(builder: BatchBuilder, line: string): void {
-  const [name, ...words] = line.split(" ");
-  const args = words.map(latin1Bytes);
+  const [name, ...texts] = line.split(" ");
+  const args = texts.map(latin1Bytes);
   const spec = commandByName(latin1Bytes(name as string)) as CommandSpec;
   builder.add(
     { spec, args, slot: slot(0), redirect: false, stale: false, complete: () => undefined },

@@ -226,7 +226,9 @@ test("keys with blocked clients do not slow down writes to other keys", () => {
   expect(leader.reads).toBe(1);
 });
 
-/** So many clients wait, and half as many elements arrive at once: the processor time for each until all are taken, or it is too much. */
+/**
+ * Blocks the clients, pushes half as many elements at once, and returns the CPU time per pop. Stops early at `most`.
+ */
 function microsPerTake(clients: number, keys: string, most = Number.POSITIVE_INFINITY): number {
   const leader = new Leader();
   for (let at = 0; at < clients; at += 1) leader.ask(`${at}`, `blpop ${keys} 0`);

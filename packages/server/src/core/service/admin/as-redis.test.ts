@@ -214,7 +214,7 @@ describe.skipIf(version === undefined)("as Redis", () => {
 
     for (const line of ["config set slowlog-log-slower-than 0", "echo x", "slowlog get 1"]) await ask(line);
     const entry = ((await ask("slowlog get 1")) as Shown[][])[0] as Shown[];
-    for (const words of [["CONFIG", "SET", "slowlog-log-slower-than", "0"], ["COMMAND"]]) client.ask(...words);
+    for (const argv of [["CONFIG", "SET", "slowlog-log-slower-than", "0"], ["COMMAND"]]) client.ask(...argv);
     const slow = (client.ask("SLOWLOG", "GET", "1") as Shown[][])[0] as Shown[];
     expect(slow.map((part) => typeof part)).toEqual(entry.map((part) => typeof part));
 

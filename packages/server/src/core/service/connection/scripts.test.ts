@@ -65,8 +65,8 @@ test("each call of a script is checked against its user's ACL rules", () => {
   expect(client.ask("EVAL", SET_AND_GET, "1", "other", "x")).toMatch(/^-NOPERM/);
   expect(client.ask("EVAL", SET_AND_GET, "1", "{app:1}", "x")).toMatch(/^-NOPERM/);
   expect(client.ask("EVAL", SET_AND_GET, "1", "app:1", "x")).toBe("x");
-  const call = (...words: readonly string[]): unknown =>
-    client.ask("EVAL", "return redis.pcall(unpack(ARGV))", "1", "app:{1}", ...words);
+  const call = (...argv: readonly string[]): unknown =>
+    client.ask("EVAL", "return redis.pcall(unpack(ARGV))", "1", "app:{1}", ...argv);
   expect(call("get", "{1}")).toMatch(/^-ERR The user executing the script can't access at least one of the keys/);
   expect(call("get", "app:{1}")).toBe(null);
   expect(call("del", "app:{1}")).toMatch(/^-ERR The user executing the script can't run this command or subcommand/);

@@ -55,7 +55,7 @@ export class GroupState {
   }
 
   truncateAfter(keep: number): void {
-    assert(keep >= this.truncatedIndex, "what the log has dropped is never replaced");
+    assert(keep >= this.truncatedIndex, "entries that the WAL has dropped are never replaced");
     if (keep >= this.last) return;
     this.locations.truncateAfter(keep);
     while ((this.#termRuns.at(-1)?.first ?? -1) > keep) this.#termRuns.pop();

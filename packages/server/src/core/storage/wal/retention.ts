@@ -163,7 +163,7 @@ export class Retention {
     for (const state of this.#groups.values()) {
       const drop = state.locations.firstIn(sequence) - 1;
       if (drop <= state.truncatedIndex) continue;
-      assert(drop <= state.durable, "only what the store has durably flushed is dropped");
+      assert(drop <= state.durable, "only entries that the store has durably flushed are dropped");
       state.dropThrough(drop);
       this.#handler.onTruncated(state.id, index(drop));
     }

@@ -30,7 +30,10 @@ interface Original {
   readonly row: Row | null;
 }
 
-/** Ends the command with an error if another value has overwritten a root page. The tree code could loop or throw on such a value. */
+/**
+ * Ends the command with an error if another value has overwritten a root page. The tree code could loop or throw on
+ * such a value.
+ */
 export function checkRoots({ context, slot }: Original, payload: Uint8Array, shapes: readonly Shape[]): void {
   for (const [tree, { page, leaf, elementCount }] of rootsOf(payload).entries()) {
     if (leaf !== undefined) continue;
@@ -42,10 +45,10 @@ export function checkRoots({ context, slot }: Original, payload: Uint8Array, sha
 }
 
 /**
- * Returns what to store so that the value has an exclusive id. Only a value that really shares its id is copied to a new one, and
- * replacing its head row then frees the old pages. The function has no effect on the store. It throws PageMissing if it needs pages
- * that are not in memory, or if the copy exceeds the command's limits. `earlier` are the values that the same command saves first,
- * whose claims are not stored yet.
+ * Returns what to store so that the value has an exclusive id. Only a value that really shares its id is copied to a
+ * new one, and replacing its head row then frees the old pages. The function has no effect on the store. It throws
+ * PageMissing if it needs pages that are not in memory, or if the copy exceeds the command's limits. `earlier` are the
+ * values that the same command saves first, whose claims are not stored yet.
  */
 export function withExclusiveId(value: Original, saved: Saved, earlier: readonly Original[]): Saved {
   if (saved.id === 0) return saved;
@@ -77,14 +80,20 @@ export function moveValue(context: CommandContext, slot: Slot, key: Uint8Array, 
   return newRow(row.kind, row.expiresAtMs, row.version, payload);
 }
 
-/** The claim page names the key that had the legacy id, so that the state machine does not free its pages with its old head row. */
+/**
+ * The claim page names the key that had the legacy id, so that the state machine does not free its pages with its old
+ * head row.
+ */
 function claimOf(key: Uint8Array): Uint8Array {
   const page = new Uint8Array(1 + key.length);
   page.set(key, 1);
   return page;
 }
 
-/** Whether the claim page is free, and each root page is the value's own or free. Returns undefined if that is not in memory. */
+/**
+ * Whether the claim page is free, and each root page is the value's own or free. Returns undefined if that is not in
+ * memory.
+ */
 function mayClaim({ pages }: CommandContext, slot: Slot, payload: Uint8Array): boolean | undefined {
   const own = valuePages(payload).map(({ page }) => page);
   // A value without pages may have an id that was never consumed, and moving it costs nothing.

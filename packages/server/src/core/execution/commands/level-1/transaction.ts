@@ -41,7 +41,7 @@ function runCommands(
   let bytes = 0;
   let work = 0;
   for (const { spec, args } of transaction.commands) {
-    assert(spec.run !== undefined, "what is queued runs on a shard");
+    assert(spec.run !== undefined, "a queued command runs on a shard");
     // The work is measured just before each command, because earlier commands change the lengths.
     const next = workOf(context, slot, spec, args);
     if (next === undefined) return NOT_RESIDENT;

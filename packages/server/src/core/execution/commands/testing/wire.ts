@@ -82,10 +82,10 @@ export class WireAsker {
     return asker;
   }
 
-  ask(words: readonly string[]): Promise<WireReply> {
+  ask(argv: readonly string[]): Promise<WireReply> {
     return new Promise((resolve) => {
       this.#waiting.push(resolve);
-      this.#socket.write(encodeCommand(words.map(latin1Bytes)));
+      this.#socket.write(encodeCommand(argv.map(latin1Bytes)));
     });
   }
 

@@ -18,8 +18,8 @@ const ROWS_EVERY = 50;
 const REPLICATED_CLASSES: readonly number[] = [0x01, 0x02, 0x40, 0x42, 0x43];
 
 /**
- * Applies the entries of a shard's log to a new replica. Returns a short hash for each entry: of its replies, and at intervals of all
- * stored rows.
+ * Applies the entries of a shard's log to a new replica. Returns a short hash for each entry: of its replies, and at
+ * intervals of all stored rows.
  */
 export function replay(entries: readonly Uint8Array[], limits: ShardLimits): string[] {
   const world = new World();

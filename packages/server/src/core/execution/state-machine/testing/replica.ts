@@ -167,8 +167,8 @@ export class Replica {
   }
 
   /**
-   * Applies what is not in the state. `between` is called wherever something may come between two commands; true: it has crashed,
-   * or moved.
+   * Applies the unapplied entries. `between` is called wherever the replica may yield, and returns true if it has
+   * crashed, or moved.
    */
   apply({ all }: Entries, between: () => boolean = () => false): void {
     const pins: Pins[] = [];

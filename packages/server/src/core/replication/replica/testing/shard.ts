@@ -30,8 +30,8 @@ export class ShardLog {
   add(...lines: string[]): void {
     const encoder = new EntryEncoder();
     for (const line of lines) {
-      const [name = "", ...words] = line.split(" ");
-      const args = words.map((word) => utf8Bytes(word));
+      const [name = "", ...texts] = line.split(" ");
+      const args = texts.map((word) => utf8Bytes(word));
       if (name === "flush") encoder.add(Opcode.flush, slot(0), undefined, []);
       else {
         const spec = commandByName(latin1Bytes(name)) as CommandSpec;
