@@ -18,7 +18,7 @@ export interface HostileOptions {
 }
 
 /** The result of one attack. The latencies are those of the bystanders' requests. */
-export interface HostileRow {
+interface HostileRow {
   readonly name: string;
   readonly what: string;
   readonly tried: number;

@@ -9,7 +9,7 @@ import { socketText } from "./ports.ts";
 import { type ClusterStatus, type NodeReport, summarize } from "./status-summary.ts";
 
 /** The body of a node's `GET /status`: its status and its copy of the cluster map. */
-export type StatusReply = NodeReport & { readonly map: ClusterMap; readonly firstClusterId?: string | undefined };
+type StatusReply = NodeReport & { readonly map: ClusterMap; readonly firstClusterId?: string | undefined };
 
 const integer = z.int().min(0);
 /**

@@ -6,8 +6,8 @@
  *
  * It does not: know about Raft, disks or other nodes. It sees only `NodeApi`.
  */
-export { type CallOptions, type FinishedCall, type GrpcOptions, GrpcStatistics, startGrpc } from "./grpc/index.ts";
+export { type CallOptions, type FinishedCall, GrpcStatistics, startGrpc } from "./grpc/index.ts";
 export { openHttp, startHttp } from "./http/index.ts";
 export type { Front, Listen } from "./listen.ts";
 export { MetricsPage } from "./metrics/index.ts";
-export { processFacts, type RespOptions, startResp } from "./resp/index.ts";
+export { processFacts, startResp } from "./resp/index.ts";

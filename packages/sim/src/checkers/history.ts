@@ -44,7 +44,7 @@ interface OnKeys {
   readonly keys: readonly string[];
 }
 
-export interface SetCommand extends OnKeys {
+interface SetCommand extends OnKeys {
   readonly kind: "set";
   /** Unique to this operation. */
   readonly value: string;
@@ -56,46 +56,46 @@ export interface SetCommand extends OnKeys {
   result: number;
 }
 
-export interface GetCommand extends OnKeys {
+interface GetCommand extends OnKeys {
   readonly kind: "get";
   /** Once done: the value, or null if the key did not exist. */
   result: string | null;
 }
 
-export interface DeleteCommand extends OnKeys {
+interface DeleteCommand extends OnKeys {
   readonly kind: "del";
   /** Once done: the number of deleted keys. */
   result: number;
 }
 
-export interface ExistsCommand extends OnKeys {
+interface ExistsCommand extends OnKeys {
   readonly kind: "exists";
   /** Once done: the number of existing keys. */
   result: number;
 }
 
 /** An MSET that sets several keys of one slot to the same value. */
-export interface MultiSetCommand extends OnKeys {
+interface MultiSetCommand extends OnKeys {
   readonly kind: "mset";
   /** Unique to this operation. */
   readonly value: string;
   result: number;
 }
 
-export interface MultiGetCommand extends OnKeys {
+interface MultiGetCommand extends OnKeys {
   readonly kind: "mget";
   /** Once done: the values in the order of the keys, with null for a missing key. */
   result: readonly (string | null)[];
 }
 
 /** An INCR. */
-export interface IncrementCommand extends OnKeys {
+interface IncrementCommand extends OnKeys {
   readonly kind: "incr";
   /** Once done: the incremented value. */
   result: number;
 }
 
-export interface AppendCommand extends OnKeys {
+interface AppendCommand extends OnKeys {
   readonly kind: "append";
   /** Unique to this operation. All appended pieces of a history have the same length. */
   readonly value: string;
@@ -104,7 +104,7 @@ export interface AppendCommand extends OnKeys {
 }
 
 /** A FLUSHALL. It deletes each shard's keys atomically, so it is part of every history. */
-export interface FlushCommand extends OnKeys {
+interface FlushCommand extends OnKeys {
   readonly kind: "flush";
   result: number;
 }

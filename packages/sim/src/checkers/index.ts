@@ -12,7 +12,7 @@ export { checkAborts } from "./aborts.ts";
 export { Agreement, compareStates, type ReplicaState } from "./agreement.ts";
 export { Histories, type PlannedOperation } from "./histories.ts";
 export { type Command, describe, isRead, type Operation, type Outcome, type Watched } from "./history.ts";
-export { checkKey, type Verdict } from "./linearizability.ts";
+export { checkKey } from "./linearizability.ts";
 export { type Place, PossibleStates } from "./possible-states.ts";
 export { checkQueue, checkServingOrder, type Push, type Take } from "./queues.ts";
 export { checkCalm } from "./quiescence.ts";

@@ -16,4 +16,4 @@
  * - All behaviour derives from the seed and virtual time.
  * - After `crash`, no request of the old process completes, and `SimCrashed` stops any of its code that still runs.
  */
-export { SimCrashed, SimDisk, type SimDiskOptions, type SimRequest, type SimWorld } from "./disk.ts";
+export { SimCrashed, SimDisk, type SimDiskOptions } from "./disk.ts";

@@ -8,8 +8,8 @@
  *   else may fail any number of times, on all nodes at once.
  * - After `stop`, only disk corruption remains: all nodes are started, all links work, and all disks respond.
  */
-export { Budget, type DataLosses } from "./budget.ts";
+export { Budget } from "./budget.ts";
 export type { FaultPlan } from "./fault.ts";
-export { Faults, type FaultsOptions } from "./faults.ts";
+export { Faults } from "./faults.ts";
 export { ADDRESS_FAULTS, CLOCK_FAULTS, DISK_FAULTS, FAULT_KINDS, NETWORK_FAULTS, PROCESS_FAULTS } from "./schedule.ts";
-export type { FaultParameter, FaultStep } from "./step.ts";
+export type { FaultStep } from "./step.ts";

@@ -9,4 +9,4 @@ export interface FaultStep {
   readonly parameters: Readonly<Record<string, FaultParameter>>;
 }
 
-export type FaultParameter = string | number | boolean | readonly string[] | readonly number[];
+type FaultParameter = string | number | boolean | readonly string[] | readonly number[];

@@ -8,9 +8,8 @@
  * - The run fails if a process throws or exits without an injected fault that explains it.
  * - The wrappers between the node and `env` only observe. Deliberate bugs (`Sabotage`) are separate wrappers.
  */
-export type { Clocks } from "./env.ts";
-export { SimHost, type SimHostOptions, type Sizes } from "./host.ts";
-export { type RaftWatcher, replaceMethods } from "./observed-raft.ts";
+export { SimHost, type Sizes } from "./host.ts";
+export { replaceMethods } from "./observed-raft.ts";
 export type { CrashKind, SimProcess } from "./process.ts";
 export type { CommandOf, Sabotage, Sabotaged } from "./sabotage.ts";
 export { type NodeWatcher, PLACES, type Place, type RowChange } from "./watcher.ts";

@@ -12,7 +12,7 @@
 
 export { ATOMIC_KEYS } from "./atomic-read-client.ts";
 export { call, judge, slotOf } from "./call.ts";
-export { type Load, makeClients, OWN_CLIENTS } from "./clients.ts";
+export { makeClients, OWN_CLIENTS } from "./clients.ts";
 export { COMMANDS, FUZZED_KEYS } from "./command-generator.ts";
 export { KeyspaceScanner } from "./keyspace-scanner.ts";
 export { ModelledClients } from "./modelled-clients.ts";

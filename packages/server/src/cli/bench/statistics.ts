@@ -7,7 +7,7 @@ import { OPERATIONS, type OperationName } from "./workload.ts";
  */
 const LATENCY_US_MAX = 120_000_000;
 
-export interface LatencySummary {
+interface LatencySummary {
   readonly p50: number;
   readonly p95: number;
   readonly p99: number;

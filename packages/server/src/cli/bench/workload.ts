@@ -8,7 +8,7 @@ export const OPERATIONS: readonly OperationName[] = ["put", "get", "delete"];
  * How gets and deletes choose keys. `fresh` draws a new random key each time, so nearly all of them miss. `known` picks
  * a key that this worker has put and not deleted, so all of them hit.
  */
-export type KeyChoice = "fresh" | "known";
+type KeyChoice = "fresh" | "known";
 
 export interface Workload {
   readonly mix: Mix;

@@ -58,7 +58,7 @@ export interface Hello {
 }
 
 /** The highest format level that the sender supports, and the lowest that it requires of its peers. */
-export interface HelloLevels {
+interface HelloLevels {
   readonly newest: Level;
   readonly least: Level;
   /** True if the sender has passed the bootstrap barrier, so its replicas may have voted or acknowledged entries. */

@@ -7,7 +7,7 @@ import { nearest } from "./nearest.ts";
 import { fromText, isValue, resolvePath, type Validated, validate } from "./schema.ts";
 import { type CommandName, SETTINGS, type SettingName, settingNames } from "./table.ts";
 
-export interface FileValue {
+interface FileValue {
   readonly value: unknown;
   /** The file, line and column, such as `sherd.yaml:3:11`. */
   readonly place: string;

@@ -21,7 +21,6 @@ export {
   type Resolved,
   requireSettings,
   resolveSettings,
-  type Source,
   sourceText,
 } from "./resolve.ts";
 export { fromText, isValue, socketSchema, textOf } from "./schema.ts";

@@ -13,4 +13,3 @@
 export { metricDefinitions } from "./definitions.ts";
 export type { MetricDefinition } from "./metric.ts";
 export { MetricsPage } from "./page.ts";
-export type { MetricSources } from "./sources.ts";

@@ -6,4 +6,4 @@
  * It does not: parse or encode RESP (`core/service/connection` does).
  */
 export { processFacts } from "./facts.ts";
-export { type RespOptions, startResp } from "./server.ts";
+export { startResp } from "./server.ts";

@@ -24,7 +24,7 @@ export type Request = { readonly id: number } & (
   | { readonly kind: "close" }
 );
 
-export interface Failure {
+interface Failure {
   readonly code: ErrorCode;
   readonly detail: string;
 }

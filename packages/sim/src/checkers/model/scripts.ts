@@ -2,7 +2,7 @@ import { createHash } from "node:crypto";
 import { type Expected, Failure, type Unordered } from "./replies.ts";
 
 /** What a script can do: `call` throws the `Failure` that `pcall` returns. */
-export interface Redis {
+interface Redis {
   readonly call: (...argv: string[]) => Expected;
   readonly pcall: (...argv: string[]) => Expected;
 }

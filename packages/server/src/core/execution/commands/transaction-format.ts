@@ -130,7 +130,7 @@ export function decodeTransaction(
  * Decodes the commands lazily. Keeping thousands of them in memory would cost more in garbage collection than running
  * them.
  */
-export class QueuedCommands implements TransactionBody {
+class QueuedCommands implements TransactionBody {
   costs?: TransactionCosts;
   readonly #bytes: Uint8Array;
   readonly #at: number;

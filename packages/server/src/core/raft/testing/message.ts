@@ -23,7 +23,7 @@ export const MESSAGE_TYPES = [
   "RequestPreVoteResponse",
 ] as const;
 
-export interface MessageEntry {
+interface MessageEntry {
   readonly type: number;
   readonly term: number;
   readonly index: number;
@@ -47,7 +47,7 @@ export interface Message {
   readonly snapshot: SnapshotMetadata | undefined;
 }
 
-export interface SnapshotMetadata {
+interface SnapshotMetadata {
   readonly index: number;
   readonly term: number;
   readonly voters: readonly number[];

@@ -33,7 +33,7 @@ import { short } from "./message.ts";
 export const GROUP: GroupId = groupId(1);
 export const wasm: Uint8Array = readFileSync(new URL("../../../../wasm/raft-core.wasm", import.meta.url));
 
-export interface Applied {
+interface Applied {
   readonly index: Index;
   readonly term: Term;
   readonly text: string;
