@@ -1,7 +1,7 @@
 /**
  * data: the work of `sherd export`, `import` and `copy`, which move all keys of a store to a file or to another store.
  *
- * `walk` finds the keys, `read` reads each of them whole or in pages, and `write` stores them. `write-file` and
+ * `scan` finds the keys, `read` reads each of them whole or in pages, and `write` stores them. `write-file` and
  * `read-file` are the two ends of an export file. A value of any size passes between them as a `ChunkedValue`.
  *
  * Invariants

@@ -2,9 +2,9 @@ import { DATABASES } from "../../core/base/index.ts";
 import { databasesToRead } from "./databases.ts";
 import { Reader } from "./read.ts";
 import type { Sink } from "./record.ts";
+import { scanAllKeys } from "./scan.ts";
 import { Source } from "./source.ts";
 import type { Store } from "./store.ts";
-import { scanAllKeys } from "./walk.ts";
 
 /** Gives all keys of all databases to the sink, one database after the other. */
 export async function readStore(store: Store, sink: Sink): Promise<void> {

@@ -16,7 +16,7 @@ import { keyInSlot } from "./slot-keys.ts";
 import { leadersOf, type Store } from "./store.ts";
 
 type TakeKeys = (keys: readonly Uint8Array[]) => Promise<void>;
-type Walk = () => Promise<void>;
+type ScanTask = () => Promise<void>;
 
 /**
  * Calls `take` with every key that exists from the start to the end of the scan, with several pages in flight. Each key
@@ -25,9 +25,9 @@ type Walk = () => Promise<void>;
 export async function scanAllKeys(store: Store, take: TakeKeys): Promise<void> {
   const isRedisCluster = store.topology.kind === "cluster";
   if (isRedisCluster) await mustNotMoveSlots(store);
-  const walks = walksOf(store, take);
+  const tasks = scanTasksOf(store, take);
   const work = async (): Promise<void> => {
-    for (let walk = walks.shift(); walk !== undefined; walk = walks.shift()) await walk();
+    for (let task = tasks.shift(); task !== undefined; task = tasks.shift()) await task();
   };
   await Promise.all(Array.from({ length: WALKS_AT_ONCE_MAX }, work));
   if (isRedisCluster) await mustNotMoveSlots(store);
@@ -57,11 +57,11 @@ const mastersOf = (slots: readonly SlotRange[]): string =>
     .sort()
     .join();
 
-function walksOf(store: Store, take: TakeKeys): Walk[] {
+function scanTasksOf(store: Store, take: TakeKeys): ScanTask[] {
   const { kind, slots } = store.topology;
-  if (kind === "sherd") return splitRanges(slots).map((range) => () => walkSlots(store, range, take));
+  if (kind === "sherd") return splitRanges(slots).map((range) => () => scanSlots(store, range, take));
   const servers = kind === "single" ? [store.address] : leadersOf(slots);
-  return servers.map((server) => () => walkServer(store, server, take));
+  return servers.map((server) => () => scanServer(store, server, take));
 }
 
 type Range = Pick<SlotRange, "from" | "to">;
@@ -86,7 +86,7 @@ function splitRanges(ranges: readonly Range[]): Range[] {
  * keys only for the shards that it leads, so each SCAN is sent between two reads of the shard. If both succeed, the
  * node is the leader and the page is complete. If the leader has moved, the whole pipeline is redirected.
  */
-async function walkSlots(store: Store, { from, to }: Range, take: TakeKeys): Promise<void> {
+async function scanSlots(store: Store, { from, to }: Range, take: TakeKeys): Promise<void> {
   const witness = keyInSlot(from);
   let last: Uint8Array | undefined;
   for (let cursor = String(from); ; ) {
@@ -111,7 +111,7 @@ async function walkSlots(store: Store, { from, to }: Range, take: TakeKeys): Pro
 }
 
 /** Scans one Redis. Its cursors mean nothing to another process, so a lost connection fails the scan. */
-function walkServer(store: Store, server: Address, take: TakeKeys): Promise<void> {
+function scanServer(store: Store, server: Address, take: TakeKeys): Promise<void> {
   return store.withConnection(server, async (connection) => {
     let cursor = "0";
     do {
