@@ -23,7 +23,7 @@ const mayImport = {
   btree: [],
   commands: ["env", "store", "btree"],
   acl: ["commands"],
-  scripting: ["commands", "acl", "resp"],
+  scripting: ["admission", "commands", "acl", "resp"],
   "state-machine": ["env", "admission", "raft", "wal", "store", "btree", "commands", "scripting"],
   cluster: ["env", "admission", "raft", "wal", "store", "commands", "state-machine"],
   replica: ["env", "admission", "raft", "wal", "store", "commands", "state-machine", "cluster"],

@@ -52,7 +52,7 @@ for name in "${PLAIN[@]}"; do compile "$scratch/lua/$name.c" -w; done
 for name in "${COUNTED[@]}"; do compile "$scratch/lua/$name.c" -w -fsanitize-coverage=trace-pc; done
 
 wasm-ld-16 --no-entry --gc-sections --strip-all --stack-first -z stack-size=196608 \
-  --initial-memory=$((64 << 20)) --max-memory=$((64 << 20)) --export=__stack_pointer --export=io \
+  --initial-memory=$((512 << 20)) --max-memory=$((512 << 20)) --export=__stack_pointer --export=io \
   "${WRAPPED[@]/#/--wrap=}" "${objects[@]}" -L/usr/lib/wasm32-wasi -lc -lm \
   /usr/lib/llvm-16/lib/clang/16/lib/wasi/libclang_rt.builtins-wasm32.a -o "$scratch/lua.wasm"
 

@@ -10,7 +10,8 @@ int script_resp = 2;
 
 void buffer_room(Buffer *buffer, size_t bytes) {
   if (buffer->length + bytes <= buffer->capacity) return;
-  size_t capacity = (buffer->length + bytes) * 2 + 64;
+  /* Twice the size of a large value would waste much of the heap. */
+  size_t needed = buffer->length + bytes, capacity = needed + (needed > 1 << 20 ? needed / 8 : needed) + 64;
   buffer->at = lua_alloc(0, buffer->at, buffer->capacity, capacity);
   buffer->capacity = capacity;
 }

@@ -1,16 +1,25 @@
 /* What real Lua needs below it on bare wasm32: memory, setjmp/longjmp, no files. */
-#include "runtime.h"
+#include "exchange.h"
 #include <setjmp.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
-Io io = { .limit = 32 << 20, .budget = INT32_MAX };
+Io io = { .limit = 32 << 20, .budget = INT32_MAX, .checkpoint = INT32_MAX };
 extern unsigned char __heap_base;
 
 _Noreturn void stop(int why) { io.stopped = why; __builtin_trap(); } /* no wasm code can catch a trap */
 _Noreturn void abort(void) { __builtin_trap(); }
 _Noreturn void exit(int c) { (void)c; __builtin_trap(); }
+
+IMPORT(progress) extern void host_progress(void);
+#define CHECKPOINT_INSTRUCTIONS 1000000 /* 1 to 7 ms */
+
+void checkpoint(void) {
+  if (io.budget < 0) stop(STOPPED_BUDGET);
+  io.checkpoint = io.budget > CHECKPOINT_INSTRUCTIONS ? io.budget - CHECKPOINT_INSTRUCTIONS : 0;
+  host_progress();
+}
 
 /* clang -fsanitize-coverage=trace-pc puts a call to this into every block of the C libraries,
    so that a pattern that backtracks for ever, or a huge concat, is paid for too. */

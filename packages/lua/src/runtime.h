@@ -12,11 +12,14 @@ typedef struct {
   int32_t stopped;         /* 24 why a run trapped: STOPPED_* */
   int32_t budget;          /* 28 work left: lvm.c, the counters in C code and the allocator take from it */
   int32_t low;             /* 32 about how far down the C stack was used: see STACK_MARGIN_BYTES of the host */
+  int32_t checkpoint;      /* 36 the budget below which `checkpoint` is called; never negative */
 } Io;
 extern Io io;
 
 enum { STOPPED_BUDGET = 1, STOPPED_MEMORY = 2 };
 _Noreturn void stop(int why);
+/* Stops a run whose budget is used up. Otherwise it tells the host that the run goes on. */
+__attribute__((cold, noinline)) void checkpoint(void);
 
 void *lua_alloc(void *ud, void *p, size_t old_size, size_t size);
 int number_to_text(char *s, double n);
@@ -25,7 +28,7 @@ int number_to_text(char *s, double n);
    compiler tiers, and would make replicas differ. */
 #define MAX_DEPTH 1000
 
-#define CHARGE(n) do { if ((io.budget -= (int32_t)(n)) < 0) stop(STOPPED_BUDGET); } while (0)
+#define CHARGE(n) do { if ((io.budget -= (int32_t)(n)) < io.checkpoint) checkpoint(); } while (0)
 
 /* Most of the stack is never used, and to clear all of it before each run would take longer than the run. */
 #define NOTE_STACK() do { \

@@ -12,14 +12,16 @@ import { Recorder } from "./workload/index.ts";
 import { World } from "./world/index.ts";
 
 const WASM = new URL("../../server/wasm/raft-core.wasm", import.meta.url);
-const LUA = new URL("../../server/wasm/lua.wasm", import.meta.url);
+const WASM_FOLDER = new URL("../../server/wasm/", import.meta.url);
 /** Some scripts loop forever. With the production limit, they would dominate the time of a run. */
 const SCRIPT_INSTRUCTIONS_MAX = 50_000;
 /**
  * All nodes of all clusters share one engine, because each engine reserves memory. This is safe because a script's
  * execution does not depend on earlier ones.
  */
-const scripts = new ScriptEngine(() => readFileSync(LUA), latin1, SCRIPT_INSTRUCTIONS_MAX);
+const scripts = new ScriptEngine((file) => readFileSync(new URL(file, WASM_FOLDER)), latin1, {
+  instructionsMax: SCRIPT_INSTRUCTIONS_MAX,
+});
 
 let wasm: Uint8Array | undefined;
 

@@ -39,7 +39,7 @@ import { NodeTls } from "./tls.ts";
 import { ignoredUsers, SavedUsers } from "./users.ts";
 
 const WASM = new URL("../../wasm/raft-core.wasm", import.meta.url);
-const LUA = new URL("../../wasm/lua.wasm", import.meta.url);
+const WASM_FOLDER = new URL("../../wasm/", import.meta.url);
 /** The interval at which a stopping node checks whether its leadership transfers are complete. */
 const LEADERSHIP_TRANSFER_POLL_MS = TICK_MS;
 
@@ -234,7 +234,7 @@ async function openNodeOn(
         map: parts.map,
         commandOf: commandByOpcode,
         scripts: new ScriptEngine(
-          () => readFileSync(LUA),
+          (file) => readFileSync(new URL(file, WASM_FOLDER)),
           (bytes) => env.latin1(bytes),
         ),
         onMap: (map) => {

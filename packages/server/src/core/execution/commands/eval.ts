@@ -162,7 +162,9 @@ export const scripts: {
   readonly exists: CommandSpec;
   readonly list: CommandSpec;
 } = {
-  load: shard("script|load", 210, 2, true, (context, _, [text]) => context.scripts.load(text as Uint8Array)),
+  load: shard("script|load", 210, 2, true, (context, _, [text]) =>
+    context.scripts.load(text as Uint8Array, context.level),
+  ),
   flush: shard("script|flush", 211, 1, true, (context) => {
     context.scripts.clear();
     return OK;

@@ -16,12 +16,14 @@ interface ChangedValue {
 
 /** Buffers the page writes of a transaction or a script until it commits. */
 export class OverlayPages implements CollectionPages {
-  readonly #under: Pick<CommandContext, "pages">;
+  readonly #under: Pick<CommandContext, "pages" | "chargeBuffered">;
   /** False below level 3, where collections with the same id count as one even if they are in different slots. */
   readonly #isBySlot: boolean;
   readonly #changed: Map<number, ChangedValue> = new Map();
+  /** The total length of the buffered pages. */
+  bytes = 0;
 
-  constructor(under: Pick<CommandContext, "pages" | "level">) {
+  constructor(under: Pick<CommandContext, "pages" | "chargeBuffered" | "level">) {
     this.#under = under;
     this.#isBySlot = under.level >= LEVEL_3;
   }
@@ -48,7 +50,11 @@ export class OverlayPages implements CollectionPages {
   }
 
   putPage(slot: Slot, valueId: number, page: number, bytes: Uint8Array | null): void {
-    this.#findOrAdd(slot, valueId).pages.set(page, bytes);
+    const { pages } = this.#findOrAdd(slot, valueId);
+    const growth = (bytes?.length ?? 0) - (pages.get(page)?.length ?? 0);
+    this.bytes += growth;
+    this.#under.chargeBuffered?.(growth);
+    pages.set(page, bytes);
   }
 
   editPage(slot: Slot, valueId: number, edit: PageEdit): void {
@@ -58,7 +64,8 @@ export class OverlayPages implements CollectionPages {
   }
 
   unlink(slot: Slot, valueId: number, pages: readonly UnlinkedPage[]): void {
-    this.#findOrAdd(slot, valueId).cut.push(...pages);
+    const { cut } = this.#findOrAdd(slot, valueId);
+    for (const page of pages) cut.push(page);
   }
 
   #find(slot: Slot, valueId: number): ChangedValue | undefined {

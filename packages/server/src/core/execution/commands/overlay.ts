@@ -18,6 +18,9 @@ import type { CommandContext, RowChange, Scripts, TransactionRows } from "./type
  */
 const COPIED_BYTES_MAX = 1_024;
 
+/** The memory that a buffered change takes, in addition to its payload and two copies of its key. */
+const CHANGE_BYTES = 256;
+
 /** The chunks are small, because each changed row may keep one alive until the command ends. */
 const pieces = new BumpAllocator(2_048);
 
@@ -42,6 +45,8 @@ export class Overlay implements TransactionRows {
   #lastName = "";
   /** The total length of the buffered payloads. */
   bytes = 0;
+  /** The memory that the command has been charged for the buffered rows. */
+  #chargedBytes = 0;
 
   constructor(under: CommandContext) {
     this.#under = under;
@@ -98,7 +103,11 @@ export class Overlay implements TransactionRows {
     const known = this.#changes.get(name);
     const before = known?.row?.payload;
     if (before !== undefined && before !== row?.payload) this.mutablePayloads.delete(before);
-    this.bytes += (row?.payload.length ?? 0) - (before?.length ?? 0);
+    const growth = (row?.payload.length ?? 0) - (before?.length ?? 0);
+    this.bytes += growth;
+    const charged = known === undefined ? growth + CHANGE_BYTES + 2 * key.length : growth;
+    this.#chargedBytes += charged;
+    this.chargeBuffered(charged);
     const isPut = row !== null || known?.isPut === true;
     // Blocked clients are served in the order in which keys received data, so an earlier DEL must not fix the key's
     // position.
@@ -143,6 +152,10 @@ export class Overlay implements TransactionRows {
     return this.#under.charge(bytes);
   }
 
+  chargeBuffered(bytes: number): void {
+    this.#under.chargeBuffered?.(bytes);
+  }
+
   get workLeft(): number {
     return this.#under.workLeft;
   }
@@ -184,6 +197,8 @@ export class Overlay implements TransactionRows {
 
   commit(): void {
     const changes = [...this.#changes.values()];
+    // The overlay of an enclosing transaction charges the changes again.
+    this.chargeBuffered(-this.#chargedBytes - this.pages.bytes);
     this.pages.commit(changes);
     this.#under.change(changes);
   }

@@ -1,4 +1,13 @@
-import { assert, LEVEL_1, REPLY_BYTES_MAX, SherdError, type Slot, WORK_PER_ARGUMENT_BYTES } from "../../base/index.ts";
+import {
+  assert,
+  LEVEL_1,
+  LEVEL_3,
+  type Level,
+  REPLY_BYTES_MAX,
+  SherdError,
+  type Slot,
+  WORK_PER_ARGUMENT_BYTES,
+} from "../../base/index.ts";
 import { defineInternalCommand } from "./define.ts";
 import { err, wrongArity } from "./errors.ts";
 import { runAtLevel1 } from "./level-1/transaction.ts";
@@ -115,6 +124,14 @@ function check(transaction: Transaction | undefined, writes: boolean): Reply | u
   return isEmpty ? MALFORMED : undefined;
 }
 
+/** From level 3 on, the work of a command of a transaction and of each of its arguments. */
+const COMMAND_WORK_BYTES = 1_024;
+const ARGUMENT_WORK_BYTES = 256;
+
+/** The work that a command of a transaction is charged before it runs. */
+const fixedWorkOf = (args: readonly Uint8Array[], level: Level): number =>
+  level < LEVEL_3 ? args.length * WORK_PER_ARGUMENT_BYTES : COMMAND_WORK_BYTES + args.length * ARGUMENT_WORK_BYTES;
+
 /**
  * Runs a transaction. As in Redis, a failing command contributes its error as its reply, and the other commands still
  * take effect. After a row is missed, execution continues without committing, so that all missing rows can be fetched
@@ -137,7 +154,7 @@ function run(context: CommandContext, slot: Slot, transaction: Transaction): Rep
     }
     const { spec, args, database } = progress.next.value;
     assert(spec.run !== undefined, "every queued command has a handler");
-    if (!rows.charge(args.length * WORK_PER_ARGUMENT_BYTES)) return NOT_RESIDENT;
+    if (!rows.charge(fixedWorkOf(args, context.level))) return NOT_RESIDENT;
     const reply = spec.run(rows, database === undefined ? slot : context.slotIn(database, slot), args);
     // The command has exceeded the work limit, possibly through its writes.
     if (!rows.charge(0)) return NOT_RESIDENT;

@@ -177,6 +177,11 @@ export interface CommandContext {
    */
   charge(bytes: number): boolean;
   /**
+   * Charges the command for memory that it holds until it ends, or credits it if `bytes` is negative. If that exceeds
+   * the limit, the next `charge` returns false. Contexts without a memory limit lack this method.
+   */
+  chargeBuffered?(bytes: number): void;
+  /**
    * Returns the length of a key's payload, 0 for a missing key, or undefined if its metadata is not in memory. This
    * does not count as an access to the key.
    */
@@ -246,7 +251,7 @@ export interface Scripts {
   /** Runs a script in the context of the command that carries it. */
   run(context: CommandContext, slot: Slot, call: ScriptCall): Reply | typeof NOT_RESIDENT;
   /** Caches a script until `clear` is called. Returns its SHA-1, or a compilation error. */
-  load(text: Uint8Array): Reply;
+  load(text: Uint8Array, level: Level): Reply;
   has(sha: Uint8Array): boolean;
   /** Returns a batch of the scripts cached by `load`, each after its SHA-1. The batch starts after the given SHA-1. */
   list(after: Uint8Array | undefined): Reply;

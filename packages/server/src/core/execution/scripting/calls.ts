@@ -1,4 +1,13 @@
-import { assert, BumpAllocator, DATABASES, databaseOf, inDatabase, type Slot, u32At } from "../../base/index.ts";
+import {
+  assert,
+  BumpAllocator,
+  DATABASES,
+  databaseOf,
+  inDatabase,
+  LEVEL_3,
+  type Slot,
+  u32At,
+} from "../../base/index.ts";
 import { denialOf, isAlwaysAllowed, type User } from "../acl/index.ts";
 import {
   arityFits,
@@ -23,7 +32,7 @@ import {
   ZERO,
 } from "../commands/index.ts";
 import { ReplyWriter } from "../resp/index.ts";
-import type { LuaHost, LuaInstance } from "./instance.ts";
+import type { LuaInstance } from "./instance.ts";
 import { runKeyspaceCommand } from "./keyspace-commands.ts";
 import {
   CALL_WORK_BYTES,
@@ -31,9 +40,13 @@ import {
   SPECULATIVE_INSTRUCTIONS_MAX,
   SPECULATIVE_ROWS_MAX,
 } from "./limits.ts";
+import type { Commands } from "./runtime.ts";
 
 /** Thrown to abandon a run without effect. It unwinds through Lua, where `pcall` cannot catch it. */
 export const ABANDONED: unique symbol = Symbol("abandoned");
+
+/** The memory that an effect takes, in addition to its texts. */
+const EFFECT_BYTES = 256;
 
 const UNKNOWN = err("Unknown Redis command called from script");
 const WRONG_ARITY = err("Wrong number of args calling Redis command from script");
@@ -73,22 +86,31 @@ export interface Run {
 }
 
 /** Executes a script's `redis.call` requests through the command table. One instance serves all runs of a shard. */
-export class Calls implements LuaHost {
+export class Calls implements Commands {
   effects: Effect[] = [];
   /**
    * The number of calls that needed rows that were not in memory. Such calls return nil, and the run continues
    * speculatively, without effect.
    */
   missed = 0;
-  #run!: Run;
+  #current: Run | undefined;
   /** The run's slot, in the currently selected database. */
   #slot!: Slot;
   readonly #writer: ReplyWriter = new ReplyWriter();
   /** The instance's instruction budget at the time of the last charge. */
   #budget = 0;
 
+  get #run(): Run {
+    return this.#current as Run;
+  }
+
+  /** Releases the run's buffered writes and its instance, which can be large. */
+  end(): void {
+    this.#current = undefined;
+  }
+
   begin(run: Run, budget: number): void {
-    this.#run = run;
+    this.#current = run;
     this.#slot = run.slot;
     this.#budget = budget;
     this.missed = 0;
@@ -208,6 +230,7 @@ export class Calls implements LuaHost {
       }
       case "publish":
       case "spublish":
+        context.chargeBuffered?.(EFFECT_BYTES + (first as Uint8Array).length + (second as Uint8Array).length);
         this.effects.push({
           type: "publish",
           sharded: name === "spublish",
@@ -229,6 +252,9 @@ export class Calls implements LuaHost {
   }
 
   log(level: number, text: Uint8Array): void {
+    const { context } = this.#run;
+    context.chargeBuffered?.(EFFECT_BYTES + text.length);
+    if (context.level >= LEVEL_3) this.charge(CALL_WORK_BYTES);
     this.effects.push({ type: "log", level, text: text.slice() });
   }
 }

@@ -1,140 +1,27 @@
-import { type ErrorReply, err, type Reply } from "../commands/index.ts";
-import { type Image, type LuaHost, LuaInstance, type Stopped } from "./instance.ts";
-import { IMAGES_BYTES_MAX, SCRIPT_INSTRUCTIONS_MAX } from "./limits.ts";
-import { replyOf } from "./reply-parser.ts";
-import { type Shebang, shebangOf } from "./shebang.ts";
+import { LEVEL_3, type Level } from "../../base/index.ts";
+import { LUA_OF_LEVEL_2, LUA_OF_LEVEL_3, type LuaBuild } from "./limits.ts";
+import { LuaRuntime } from "./runtime.ts";
 
-/** Sources up to this size are looked up by their text, which avoids hashing. Longer ones are looked up by SHA-1. */
-const COMPARED_TEXT_BYTES_MAX = 16 * 1024;
-
-export interface Compiled {
-  readonly sha: string;
-  readonly shebang: Shebang;
-  readonly image: Image;
-  /** The source as a latin1 string, or undefined if the source is too long to be looked up by text. */
-  readonly text: string | undefined;
-}
-
-const stopped = (instructionsMax: number): Readonly<Record<Stopped, ErrorReply>> => ({
-  budget: err(
-    `the script was ended after ${instructionsMax} instructions, and nothing was done. Do its work in several calls.`,
-  ),
-  depth: err("the script was ended because its calls are nested too deeply, and nothing was done."),
-  memory: err(
-    "the script was ended because it needs too much memory, and nothing was done. Do its work in several calls.",
-  ),
-});
-
-/**
- * The Lua engine that all shards of a node share. Scripts run one at a time, to completion. Compiled scripts are
- * cached, which does not affect results, because the same source compiles to the same image everywhere.
- */
+/** The Lua engine that all shards of a node share. A script can observe its build of Lua, so each level has its own. */
 export class ScriptEngine {
-  readonly #wasm: () => Uint8Array;
-  readonly #latin1: (bytes: Uint8Array) => string;
-  readonly instructionsMax: number;
-  /** The error replies for aborted scripts, by reason. */
-  readonly stopped: Readonly<Record<Stopped, ErrorReply>>;
-  /** The handler for the calls of the running script. */
-  #host: LuaHost | undefined;
-  #instance: LuaInstance | undefined;
-  /** The cache of compiled scripts, with the least recently used one first. */
-  readonly #bySha: Map<string, Compiled> = new Map();
-  readonly #byText: Map<string, Compiled> = new Map();
-  /** The total size of the cached images. */
-  imageBytes = 0;
+  readonly #level2: LuaRuntime;
+  readonly #level3: LuaRuntime;
 
   /**
-   * `wasm` returns the bytes of `packages/server/wasm/lua.wasm`, and is called when the first script arrives.
-   * `instructionsMax` must be the same on all replicas. The simulator lowers it, because endless loops would otherwise
-   * take most of its time.
+   * `readModule` returns the bytes of a file in `packages/server/wasm`, and is called when the first script needs it.
+   * `limits` replaces those of all levels, and must be the same on all replicas. The simulator and tests lower them,
+   * because endless loops would otherwise take most of their time.
    */
   constructor(
-    wasm: () => Uint8Array,
+    readModule: (file: string) => Uint8Array,
     latin1: (bytes: Uint8Array) => string,
-    instructionsMax: number = SCRIPT_INSTRUCTIONS_MAX,
+    limits: Partial<Omit<LuaBuild, "file">> = {},
   ) {
-    this.#wasm = wasm;
-    this.#latin1 = latin1;
-    this.instructionsMax = instructionsMax;
-    this.stopped = stopped(instructionsMax);
+    this.#level2 = new LuaRuntime(readModule, latin1, { ...LUA_OF_LEVEL_2, ...limits });
+    this.#level3 = new LuaRuntime(readModule, latin1, { ...LUA_OF_LEVEL_3, ...limits });
   }
 
-  get instance(): LuaInstance {
-    this.#instance ??= new LuaInstance(moduleOf(this.#wasm()), {
-      call: (request, resp) => (this.#host as LuaHost).call(request, resp),
-      allowed: (request) => (this.#host as LuaHost).allowed(request),
-      log: (level, text) => (this.#host as LuaHost).log(level, text),
-    });
-    return this.#instance;
+  at(level: Level): LuaRuntime {
+    return level < LEVEL_3 ? this.#level2 : this.#level3;
   }
-
-  /** Returns the compiled script if it is in the cache. */
-  cached(sha: string): Compiled | undefined {
-    const compiled = this.#bySha.get(sha);
-    if (compiled !== undefined) this.#used(compiled);
-    return compiled;
-  }
-
-  /** Returns the compiled script, or the error that Redis returns for this source. */
-  compile(text: Uint8Array): Compiled | Reply {
-    const short = text.length <= COMPARED_TEXT_BYTES_MAX ? this.#latin1(text) : undefined;
-    const same = short === undefined ? undefined : this.#byText.get(short);
-    if (same !== undefined) {
-      this.#used(same);
-      return same;
-    }
-    const { instance } = this;
-    const sha = instance.sha1(text);
-    const cached = this.cached(sha);
-    if (cached !== undefined) return cached;
-    const shebang = shebangOf(text, this.#latin1);
-    if ("type" in shebang) return shebang;
-    const result = instance.compile(text, shebang.length, this.instructionsMax);
-    if (typeof result === "string") return this.stopped[result];
-    if (!("image" in result)) return replyOf(result);
-    const compiled = { sha, shebang, image: result.image, text: short };
-    this.#remember(compiled);
-    return compiled;
-  }
-
-  /** Returns the reply as RESP, which is valid until the next run. Exceptions from `host.call` propagate. */
-  run(
-    { image }: Compiled,
-    keys: readonly Uint8Array[],
-    args: readonly Uint8Array[],
-    seed: number,
-    budget: number,
-    host: LuaHost,
-  ): Uint8Array | Stopped {
-    this.#host = host;
-    return this.instance.run(image, keys, args, seed, budget);
-  }
-
-  #used(compiled: Compiled): void {
-    // The LRU order is not maintained while the cache is less than half full.
-    if (this.imageBytes < IMAGES_BYTES_MAX / 2) return;
-    this.#bySha.delete(compiled.sha);
-    this.#bySha.set(compiled.sha, compiled);
-  }
-
-  #remember(compiled: Compiled): void {
-    this.#bySha.set(compiled.sha, compiled);
-    if (compiled.text !== undefined) this.#byText.set(compiled.text, compiled);
-    this.imageBytes += compiled.image.length;
-    for (const oldest of this.#bySha.values()) {
-      if (this.imageBytes <= IMAGES_BYTES_MAX) return;
-      this.#bySha.delete(oldest.sha);
-      if (oldest.text !== undefined) this.#byText.delete(oldest.text);
-      this.imageBytes -= oldest.image.length;
-    }
-  }
-}
-
-/** The most recently compiled module. A simulated cluster starts hundreds of nodes from the same bytes. */
-let last: { readonly bytes: Uint8Array; readonly module: WebAssembly.Module } | undefined;
-
-function moduleOf(bytes: Uint8Array): WebAssembly.Module {
-  if (last?.bytes !== bytes) last = { bytes, module: new WebAssembly.Module(bytes) };
-  return last.module;
 }

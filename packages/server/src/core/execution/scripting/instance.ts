@@ -1,5 +1,4 @@
 import { assert, SherdError } from "../../base/index.ts";
-import { SCRIPT_MEMORY_BYTES_MAX } from "./limits.ts";
 
 /** The exports of the module built from `packages/lua/src`. Pointers are byte offsets into `memory`. */
 interface Exports {
@@ -32,6 +31,8 @@ export interface LuaHost {
   /** Returns whether the user may run the command, or undefined if the command does not exist. */
   allowed(request: Uint8Array): boolean | undefined;
   log(level: number, text: Uint8Array): void;
+  /** Called after every million instructions. The module of level 2 never calls it. */
+  progress(): void;
 }
 
 /** The reason why a run was aborted, which is the same on every replica. `depth` means that the C stack overflowed. */
@@ -55,7 +56,7 @@ export class LuaInstance {
   readonly #stackTop: number;
   readonly #empty: Image;
 
-  constructor(module: WebAssembly.Module, host: LuaHost) {
+  constructor(module: WebAssembly.Module, host: LuaHost, memoryBytesMax: number) {
     const given = (at: number, length: number): Uint8Array => this.#bytes.subarray(at, at + length);
     const imports = {
       call: (at: number, length: number, resp: 2 | 3): number => this.#writeInput(host.call(given(at, length), resp)),
@@ -64,6 +65,7 @@ export class LuaInstance {
         return allowed === undefined ? -1 : allowed ? 1 : 0;
       },
       log: (level: number, at: number, length: number): void => host.log(level, given(at, length)),
+      progress: (): void => host.progress(),
     };
     this.#exports = new WebAssembly.Instance(module, { host: imports }).exports as unknown as Exports;
     const { buffer } = this.#exports.memory;
@@ -72,7 +74,7 @@ export class LuaInstance {
     this.#io = new Int32Array(buffer, this.#exports.io.value, Io.words);
     this.#stackTop = this.#exports.__stack_pointer.value;
     this.#exports.init();
-    this.#io[Io.limit] = SCRIPT_MEMORY_BYTES_MAX;
+    this.#io[Io.limit] = memoryBytesMax;
     this.#bytes.fill(0, 0, this.#stackTop);
     this.#io[Io.low] = this.#stackTop;
     this.#empty = this.#snapshot();
@@ -85,6 +87,11 @@ export class LuaInstance {
 
   set budget(instructions: number) {
     this.#io[Io.budget] = instructions;
+  }
+
+  /** The size of the memory that the last run used. */
+  get touchedBytes(): number {
+    return this.#io[Io.top] as number;
   }
 
   /** A copy of all memory that the last run used, except for the C stack. */

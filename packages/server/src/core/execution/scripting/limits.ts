@@ -5,11 +5,26 @@ const MIB = 1024 * 1024;
  * level with other limits, or with another build of Lua, must keep these for the entries of earlier format levels.
  */
 
-/**
- * The instruction budget of a run, in Lua VM instructions and basic blocks of library code. Each takes 3 to 7 ns, so a
- * run takes at most 0.1 to 0.2 s. A node that is unresponsive for an election timeout loses its leaderships.
- */
-export const SCRIPT_INSTRUCTIONS_MAX = 30_000_000;
+/** A build of Lua and the limits of a run in it. */
+export interface LuaBuild {
+  /** The name of the module in `packages/server/wasm`. */
+  readonly file: string;
+  /** The instruction budget of a run, in Lua VM instructions and basic blocks of library code. */
+  readonly instructionsMax: number;
+  /** The heap limit of a run, which includes the memory that Lua itself uses. */
+  readonly memoryBytesMax: number;
+}
+
+/** A run takes at most 0.1 to 0.2 s. */
+export const LUA_OF_LEVEL_2: LuaBuild = {
+  file: "lua-level-2.wasm",
+  instructionsMax: 30_000_000,
+  memoryBytesMax: 32 * MIB,
+};
+
+/** Redis executes at most about this many basic blocks in a second. Here they take a few seconds. */
+export const LUA_OF_LEVEL_3: LuaBuild = { file: "lua.wasm", instructionsMax: 1_000_000_000, memoryBytesMax: 512 * MIB };
+
 /** The cost charged for one instruction, in the unit of `CommandContext.charge`. */
 export const INSTRUCTION_WORK_BYTES = 4;
 /** The cost charged for one `redis.call`, in addition to the cost of the called command. */
@@ -21,8 +36,6 @@ export const CALL_WORK_BYTES = 1_024;
 export const SCRIPT_KEYS_MAX = 100_000;
 /** The cost that these commands are charged per key, in addition to pattern matching. */
 export const SCRIPT_KEY_WORK_BYTES = 256;
-/** The heap limit of a run, which includes the memory that Lua itself uses. */
-export const SCRIPT_MEMORY_BYTES_MAX: number = 32 * MIB;
 
 /** The maximum number of scripts stored by EVAL alone. Above it, the least recently used one is evicted. */
 export const EVICTABLE_SCRIPTS_MAX = 500;
@@ -45,3 +58,8 @@ export const SPECULATIVE_ROWS_MAX = 512;
  * The size of the cache of compiled scripts. Each memory image takes at least 60 KiB, and 0.02 to 0.5 ms to recompile.
  */
 export const IMAGES_BYTES_MAX: number = 16 * MIB;
+/**
+ * An instance is dropped after a run that has touched more memory than this. WebAssembly has no other way to return
+ * memory to the system. A new instance takes about a millisecond.
+ */
+export const INSTANCE_KEPT_BYTES_MAX: number = 32 * MIB;

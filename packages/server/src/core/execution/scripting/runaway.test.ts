@@ -1,14 +1,12 @@
-import { readFileSync } from "node:fs";
 import { expect, test } from "vitest";
-import { latin1, latin1Bytes } from "../../base/index.ts";
+import { LEVEL_3, latin1, latin1Bytes } from "../../base/index.ts";
 import { NOT_RESIDENT } from "../commands/index.ts";
 import { Rows, shown } from "../commands/testing/rows.ts";
 import { ReplyWriter } from "../resp/index.ts";
 import { ScriptEngine } from "./index.ts";
 import { LuaInstance } from "./instance.ts";
-import { SCRIPT_INSTRUCTIONS_MAX } from "./limits.ts";
-
-const wasm = readFileSync(new URL("../../../../wasm/lua.wasm", import.meta.url));
+import { LUA_OF_LEVEL_2, LUA_OF_LEVEL_3 } from "./limits.ts";
+import { readModule } from "./testing/engine.ts";
 
 function run(rows: Rows, script: string): string {
   const reply = rows.run("eval", script, "1", "k", "v");
@@ -101,8 +99,11 @@ test("a run leaves the same memory and the same budget in every instance, whatev
     call: () => [latin1Bytes(":1\r\n")],
     allowed: () => true,
     log: () => {},
+    progress: () => {},
   };
-  const instances = [1, 2].map(() => new LuaInstance(new WebAssembly.Module(wasm), host));
+  const instances = [1, 2].map(
+    () => new LuaInstance(new WebAssembly.Module(readModule(LUA_OF_LEVEL_3.file)), host, LUA_OF_LEVEL_3.memoryBytesMax),
+  );
   const scripts = [
     'local t = {} for i = 1, 1e9 do t["k" .. i % 1000] = tostring({}) .. i end',
     'local r = {} for k in pairs(_G) do r[#r+1] = tostring(k) .. tostring(_G[k]) end return table.concat(r, " ") .. math.random()',
@@ -110,9 +111,9 @@ test("a run leaves the same memory and the same budget in every instance, whatev
   const seen = scripts.map(() => new Set<string>());
   for (const instance of [...instances, ...instances]) {
     for (const [at, script] of scripts.entries()) {
-      const compiled = instance.compile(latin1Bytes(script), 0, SCRIPT_INSTRUCTIONS_MAX);
+      const compiled = instance.compile(latin1Bytes(script), 0, LUA_OF_LEVEL_2.instructionsMax);
       if (typeof compiled === "string" || !("image" in compiled)) throw new Error("it compiles");
-      const reply = instance.run(compiled.image, [], [], 7, SCRIPT_INSTRUCTIONS_MAX);
+      const reply = instance.run(compiled.image, [], [], 7, LUA_OF_LEVEL_2.instructionsMax);
       const text = typeof reply === "string" ? reply : latin1(reply);
       seen[at]?.add(`${text} ${instance.budget} ${instance.sha1(instance.touched)}`);
     }
@@ -142,7 +143,7 @@ test("a script that needs missing rows has no effect, and reports the other rows
 });
 
 test("the cache of compiled scripts is bounded", () => {
-  const engine = new ScriptEngine(() => wasm, latin1);
+  const engine = new ScriptEngine(readModule, latin1).at(LEVEL_3);
   const writer = new ReplyWriter();
   for (let n = 0; n < 400; n += 1) {
     const compiled = engine.compile(latin1Bytes(`return ${n}`));

@@ -1,5 +1,6 @@
-import { assert, latin1, type Slot, utf8Bytes } from "../../base/index.ts";
+import { assert, LEVEL_3, type Level, latin1, type Slot, utf8Bytes } from "../../base/index.ts";
 import { readUser, type User } from "../acl/index.ts";
+import type { WorkMeter } from "../admission/index.ts";
 import {
   array,
   bulk,
@@ -16,9 +17,10 @@ import {
   withScriptCalls,
 } from "../commands/index.ts";
 import { ABANDONED, Calls, type Effect } from "./calls.ts";
-import type { Compiled, ScriptEngine } from "./engine.ts";
+import type { ScriptEngine } from "./engine.ts";
 import { INSTRUCTION_WORK_BYTES, SCRIPT_TEXTS_BYTES_MAX } from "./limits.ts";
 import { replyOf } from "./reply-parser.ts";
+import type { Compiled } from "./runtime.ts";
 import type { ScriptTexts } from "./texts.ts";
 
 const NO_SCRIPT = errorReply("NOSCRIPT", "No matching script. Please use EVAL.");
@@ -45,6 +47,8 @@ export interface ScriptDependencies {
    * charged cost.
    */
   readonly isTracing?: () => boolean;
+  /** Receives the work of long scripts and commands. */
+  readonly meter?: WorkMeter;
 }
 
 /** A script that a command has run. `text` is set if the command supplied the source. */
@@ -86,8 +90,9 @@ export class ShardScripts implements Scripts {
     return this.#dependencies;
   }
 
-  #engine(): ScriptEngine {
-    return this.#lua().engine;
+  #compile(text: Uint8Array, level: Level): Compiled | Reply {
+    const { engine, meter } = this.#lua();
+    return engine.at(level).compile(text, meter);
   }
 
   /** Must be called when a command starts or restarts. */
@@ -136,7 +141,7 @@ export class ShardScripts implements Scripts {
 
   run(context: CommandContext, slot: Slot, call: ScriptCall): Reply | typeof NOT_RESIDENT {
     this.#runs += 1;
-    const script = call.bySha ? this.#findBySha(call.script, context) : this.#engine().compile(call.script);
+    const script = call.bySha ? this.#findBySha(call.script, context) : this.#compile(call.script, context.level);
     if ("type" in script) return script;
     const { declared, noWrites } = script.shebang;
     if (call.readOnly && declared && !noWrites) return DECLARES_WRITES;
@@ -158,7 +163,9 @@ export class ShardScripts implements Scripts {
     trace: ScriptCalls | undefined,
   ): Reply | typeof NOT_RESIDENT {
     const calls = this.#calls;
-    const { instance, instructionsMax, stopped } = this.#engine();
+    const { engine, meter } = this.#lua();
+    const runtime = engine.at(overlay.level);
+    const { instance, instructionsMax, stopped } = runtime;
     const readOnly = call.readOnly || script.shebang.noWrites;
     const budget = Math.min(instructionsMax, Math.floor(overlay.workLeft / INSTRUCTION_WORK_BYTES));
     calls.begin(
@@ -175,14 +182,18 @@ export class ShardScripts implements Scripts {
       budget,
     );
     try {
-      const result = this.#engine().run(script, call.keys, call.args, this.#seed(overlay.version), budget, calls);
+      const result = runtime.run(script, call.keys, call.args, this.#seed(overlay.version), budget, calls, meter);
       if (calls.missed > 0) return NOT_RESIDENT;
       if (result === "budget" && budget < instructionsMax) {
         // The command's cost limit was exceeded, not the script's instruction limit.
         overlay.charge(overlay.workLeft + 1);
         return NOT_RESIDENT;
       }
-      if (typeof result === "string") return stopped[result];
+      if (typeof result === "string") {
+        // Otherwise a transaction could hold any number of scripts that run until their limit.
+        if (overlay.level >= LEVEL_3) calls.charge(0);
+        return stopped[result];
+      }
       calls.charge(result.length);
       const reply = replyOf(result);
       overlay.commit();
@@ -191,6 +202,8 @@ export class ShardScripts implements Scripts {
     } catch (error) {
       if (error === ABANDONED) return NOT_RESIDENT;
       throw error;
+    } finally {
+      calls.end();
     }
   }
 
@@ -204,7 +217,7 @@ export class ShardScripts implements Scripts {
     const sha = context.latin1(name).toLowerCase();
     const text = this.#texts.get(sha) ?? this.#suppliedText(sha);
     if (text === undefined) return NO_SCRIPT;
-    return this.#engine().cached(sha) ?? this.#engine().compile(text);
+    return this.#lua().engine.at(context.level).cached(sha) ?? this.#compile(text, context.level);
   }
 
   /** Returns a source supplied earlier by this command or, for a read, by an earlier read on this node. */
@@ -225,8 +238,8 @@ export class ShardScripts implements Scripts {
     return this.#user;
   }
 
-  load(text: Uint8Array): Reply {
-    const script = this.#engine().compile(text);
+  load(text: Uint8Array, level: Level): Reply {
+    const script = this.#compile(text, level);
     if ("type" in script) return script;
     return this.#texts.pin(script.sha, text) ? bulk(utf8Bytes(script.sha)) : SCRIPTS_FULL;
   }

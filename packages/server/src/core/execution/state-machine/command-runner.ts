@@ -1,9 +1,9 @@
 import { assert, type Index, LEVEL_1 } from "../../base/index.ts";
 import { type CommandSpec, NOT_RESIDENT, type Reply, VALUES_TOO_LARGE } from "../commands/index.ts";
 import { PLACES } from "./applied.ts";
+import { NO_LIMITS } from "./command-limits.ts";
 import type { CommandView } from "./entry.ts";
 import { Level1Check } from "./level-1/check.ts";
-import { NO_LIMITS } from "./row-context.ts";
 import type { CommandState } from "./shard-reader.ts";
 import { TransactionSlicer } from "./sliced-transaction.ts";
 
@@ -42,7 +42,7 @@ export class CommandRunner {
     const reply =
       spec.commandsIn === undefined ? spec.run(context, slot, args) : this.transactions.run(spec.run, slot, args);
     if (this.transactions.isWithin) return reply;
-    this.workBytes += limits.workBytesMax - context.workLeft;
+    this.workBytes += context.limits.workBytesMax - context.workLeft;
     if (reply === NOT_RESIDENT) return context.outcomeOfAbort();
     if (scripts.ran) this.#commitScripts(spec, reply);
     return reply;

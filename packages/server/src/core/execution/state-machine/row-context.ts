@@ -1,10 +1,7 @@
 import {
   assert,
-  COMMAND_ROWS_MAX,
   COMMAND_VALUES_BYTES_MAX,
-  COMMAND_WORK_BYTES_MAX,
   databaseOf,
-  HEAD_VALUE_BYTES_MAX,
   LEVEL_1,
   LEVEL_3,
   type Level,
@@ -25,7 +22,7 @@ import {
   RowKind,
   type RowNeed,
 } from "../../storage/store/index.ts";
-import { ROW_WORK_BYTES } from "../admission/index.ts";
+import { ROW_WORK_BYTES, WorkMeter } from "../admission/index.ts";
 import {
   type CommandContext,
   err,
@@ -35,9 +32,9 @@ import {
   type RowEdit,
   type Scripts,
   slotFor,
-  TOO_MUCH_WORK,
-  VALUES_TOO_LARGE,
 } from "../commands/index.ts";
+import { CommandBudget } from "./command-budget.ts";
+import type { CommandLimits } from "./command-limits.ts";
 import type { KeyCounts } from "./counts.ts";
 import type { Databases } from "./databases.ts";
 import type { KeyWatch } from "./key-watch.ts";
@@ -54,37 +51,14 @@ const LOST_PAGE = err(
   "a key of this command has lost data, because release 0.2.0 let it share pages with another key; nothing was done. Delete the key or restore it from a backup. `sherd check --data` lists such keys.",
 );
 
-/** The limits of one command. They are charged where the command touches rows, whether those were in memory or not. */
-export interface CommandLimits {
-  /** Row look-ups, including repeated ones. */
-  readonly rowsMax: number;
-  /**
-   * The bytes of the values that the command reads. Each value counts once, because they are all in memory together.
-   */
-  readonly valuesBytesMax: number;
-  /** The bytes that the command scans or writes, including repeats. */
-  readonly workBytesMax: number;
-}
-
-export const COMMAND_LIMITS: CommandLimits = {
-  rowsMax: COMMAND_ROWS_MAX,
-  valuesBytesMax: COMMAND_VALUES_BYTES_MAX,
-  workBytesMax: COMMAND_WORK_BYTES_MAX,
-};
-
-/** For commands whose cost has been checked in advance. */
-export const NO_LIMITS: CommandLimits = {
-  rowsMax: Number.POSITIVE_INFINITY,
-  valuesBytesMax: Number.POSITIVE_INFINITY,
-  workBytesMax: Number.POSITIVE_INFINITY,
-};
+export { COMMAND_LIMITS, type CommandLimits } from "./command-limits.ts";
 
 /**
  * A command's view of the rows. It hides expired keys, maintains the key counts, records missing rows and charges the
  * command's work. Expiry is judged by log time, and for a read also by the leader's clock. Once a command exceeds a
  * limit, every row looks absent from memory, so the command ends without effect.
  */
-export class RowContext implements CommandContext, PageBudget, SlicedContext {
+export class RowContext extends CommandBudget implements CommandContext, PageBudget, SlicedContext {
   nowMs = 0;
   version = 0;
   level: Level = LEVEL_1;
@@ -101,10 +75,6 @@ export class RowContext implements CommandContext, PageBudget, SlicedContext {
   readonly keyLists: Map<number, readonly FoundKey[]> = new Map();
   /** The command needs all keys of the database with this store number, and they have not been read yet. */
   keysNeeded: number | undefined;
-  rowsLeft = 0;
-  valuesLeft = 0;
-  workLeft = 0;
-  readonly latin1: (bytes: Uint8Array) => string;
   readonly scripts: Scripts;
   readonly pages: ShardPages;
   /** The seed of the command's random numbers: its place for a write, and a number from the request for a read. */
@@ -112,8 +82,6 @@ export class RowContext implements CommandContext, PageBudget, SlicedContext {
   readonly #keyspace: Keyspace;
   readonly #counts: KeyCounts;
   readonly #databases: Databases;
-  /** The large values that the command has read, by database and key, so that each is charged once. */
-  large: Set<string> = new Set();
   watch: KeyWatch | undefined;
   slices: SlicedTransaction | undefined;
   #logTimeMs = 0;
@@ -127,12 +95,19 @@ export class RowContext implements CommandContext, PageBudget, SlicedContext {
   /** During `change`: the values that the new rows hold, as `#nameOf` names them. Their pages must not be freed. */
   #retainedIds: ReadonlySet<string> | undefined;
 
-  constructor(env: Env, keyspace: Keyspace, counts: KeyCounts, databases: Databases, scripts: Scripts) {
+  constructor(
+    env: Env,
+    keyspace: Keyspace,
+    counts: KeyCounts,
+    databases: Databases,
+    scripts: Scripts,
+    meter: WorkMeter = new WorkMeter(),
+  ) {
+    super((bytes) => env.latin1(bytes), meter);
     this.#databases = databases;
     this.scripts = scripts;
     this.#keyspace = keyspace;
     this.#counts = counts;
-    this.latin1 = (bytes) => env.latin1(bytes);
     this.pages = new ShardPages(keyspace, this);
   }
 
@@ -150,19 +125,16 @@ export class RowContext implements CommandContext, PageBudget, SlicedContext {
     this.expiredRemoved = 0;
   }
 
-  /** Resets the context for the first or a repeated run of a command. */
-  begin({ rowsMax, valuesBytesMax, workBytesMax }: CommandLimits): void {
+  /** Resets the context for the first or a repeated run of a command, which gets the limits of the shard's `level`. */
+  begin(limits: CommandLimits, level: Level = this.level): void {
+    this.resetBudget(limits, level);
     this.undecided = false;
     this.#hasLostPage = false;
     this.found = 0;
     this.missed = 0;
-    this.rowsLeft = rowsMax;
-    this.valuesLeft = valuesBytesMax;
-    this.workLeft = workBytesMax;
     this.#lastKey = undefined;
     this.keysNeeded = undefined;
     if (this.missing.length > 0) this.missing = [];
-    if (this.large.size > 0) this.large = new Set();
     this.slices = undefined;
     this.pages.begin();
   }
@@ -172,20 +144,12 @@ export class RowContext implements CommandContext, PageBudget, SlicedContext {
     if (this.missing.length > 0 || this.keysNeeded !== undefined) return NOT_RESIDENT;
     if (this.#hasLostPage) return LOST_PAGE;
     mark("state machine: command exceeds its limits");
-    if (this.valuesLeft < 0) return VALUES_TOO_LARGE;
-    assert(!this.charge(0), "a command whose rows are in memory completes or reaches a limit");
-    return TOO_MUCH_WORK;
-  }
-
-  /** Lowers the limits of a read that has not passed admission control (see admission/limits.ts). */
-  shorten(workMax: number): void {
-    this.rowsLeft = Math.min(this.rowsLeft, Math.floor(workMax / ROW_WORK_BYTES));
-    this.workLeft = workMax;
+    assert(!this.isWithinLimits, "a command whose rows are in memory completes or reaches a limit");
+    return this.limitError;
   }
 
   get(given: Slot, key: Uint8Array): Row | null | undefined {
-    this.rowsLeft -= 1;
-    if (this.rowsLeft < 0) return undefined;
+    if (!this.chargeRow()) return undefined;
     const slot = slotFor(given, key);
     const row = this.#keyspace.get(slot, key, !this.pages.isReplySelfContained);
     this.#lastKey = key;
@@ -198,21 +162,13 @@ export class RowContext implements CommandContext, PageBudget, SlicedContext {
       return null;
     }
     this.found += 1;
-    if (!this.#chargeValue(key, row.payload.length, databaseOf(slot))) return undefined;
+    if (!this.chargeValue(key, row.payload.length, databaseOf(slot))) return undefined;
     return row.expiresAtMs === NEVER_MS ? withExpiry(row, 0) : row;
   }
 
   /** The row of the last look-up, if that was for this key and nothing has changed since. */
   #known(slot: Slot, key: Uint8Array): Row | null | undefined {
     return key === this.#lastKey && slot === this.#lastSlot ? this.#last : undefined;
-  }
-
-  takePage(name: Uint8Array, bytes: number): boolean {
-    this.rowsLeft -= 1;
-    // A small page is charged as work. Only a long one is an overflow page, which counts as a value.
-    if (bytes > 2 * HEAD_VALUE_BYTES_MAX) return this.#chargeValue(name, bytes) && this.rowsLeft >= 0;
-    this.workLeft -= bytes;
-    return this.rowsLeft >= 0 && this.workLeft >= 0;
   }
 
   missPage(need: RowNeed): void {
@@ -233,7 +189,7 @@ export class RowContext implements CommandContext, PageBudget, SlicedContext {
       return head === null || this.#canFreePages(slot, key) ? null : undefined;
     }
     if (head !== undefined) {
-      if (this.#chargeValue(key, head.payload.length, databaseOf(slot)))
+      if (this.chargeValue(key, head.payload.length, databaseOf(slot)))
         this.missing.push({ slot, key: this.latin1(key) });
     } else {
       // The row's length is unknown. Only the first few such rows are fetched whole, and the others head first.
@@ -243,20 +199,8 @@ export class RowContext implements CommandContext, PageBudget, SlicedContext {
     return undefined;
   }
 
-  /** `key` may also be the name of a page. */
-  #chargeValue(key: Uint8Array, bytes: number, database = 0): boolean {
-    if (bytes > HEAD_VALUE_BYTES_MAX) {
-      const name = `${database} ${this.latin1(key)}`;
-      if (this.large.has(name)) return this.valuesLeft >= 0;
-      this.large.add(name);
-    }
-    this.valuesLeft -= bytes;
-    return this.valuesLeft >= 0;
-  }
-
   head(given: Slot, key: Uint8Array): RowHead | null | undefined {
-    this.rowsLeft -= 1;
-    if (this.rowsLeft < 0) return undefined;
+    if (!this.chargeRow()) return undefined;
     const slot = slotFor(given, key);
     const row = this.#keyspace.head(slot, key);
     if (row === undefined) {
@@ -292,8 +236,7 @@ export class RowContext implements CommandContext, PageBudget, SlicedContext {
   }
 
   exists(given: Slot, key: Uint8Array): boolean | undefined {
-    this.rowsLeft -= 1;
-    if (this.rowsLeft < 0) return undefined;
+    if (!this.chargeRow()) return undefined;
     const slot = slotFor(given, key);
     const expiresAtMs = this.#keyspace.expiryOf(slot, key);
     if (expiresAtMs === undefined) {
@@ -313,11 +256,6 @@ export class RowContext implements CommandContext, PageBudget, SlicedContext {
     return false;
   }
 
-  charge(bytes: number): boolean {
-    this.workLeft -= bytes;
-    return this.workLeft >= 0 && this.valuesLeft >= 0 && this.rowsLeft >= 0;
-  }
-
   lengthOf(given: Slot, key: Uint8Array): number | undefined {
     const row = this.#keyspace.head(slotFor(given, key), key);
     if (row === undefined) return undefined;
@@ -327,6 +265,7 @@ export class RowContext implements CommandContext, PageBudget, SlicedContext {
   put(given: Slot, key: Uint8Array, row: Row): void {
     const slot = slotFor(given, key);
     this.workLeft -= row.payload.length;
+    this.meter.add(ROW_WORK_BYTES);
     const before = this.#known(slot, key);
     this.#lastKey = undefined;
     let oldExpiresAtMs: number | undefined;
@@ -442,6 +381,7 @@ export class RowContext implements CommandContext, PageBudget, SlicedContext {
     const oldExpiresAtMs = this.#keyspace.expiryOf(slot, key);
     assert(oldExpiresAtMs !== undefined, "it is known when a row ends that a command deletes");
     if (oldExpiresAtMs === NO_ROW) return false;
+    this.meter.add(ROW_WORK_BYTES);
     const beforeMs = oldExpiresAtMs > 0 ? this.#releaseOldValue(slot, key, undefined) : 0;
     if (beforeMs !== 0) this.#setFieldExpiry(slot, key, beforeMs, 0);
     this.#counts.change(slot, -1);

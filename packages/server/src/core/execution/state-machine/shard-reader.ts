@@ -58,9 +58,9 @@ export class ShardReader implements StateReader {
     // an entry.
     context.level = spec === transactions.watch ? level.current : LEVEL_NEWEST;
     context.seed = seed;
-    context.begin(limits);
+    context.begin(limits, level.current);
     context.pages.isReplySelfContained = spec.isReplySelfContained === true;
-    const isShort = workMax < limits.workBytesMax;
+    const isShort = workMax < context.limits.workBytesMax;
     if (isShort) context.shorten(workMax);
     context.slices = slices;
     scripts.begin(true);

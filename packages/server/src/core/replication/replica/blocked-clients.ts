@@ -1,4 +1,4 @@
-import { COMMAND_WORK_BYTES_MAX, hashSlotOf, latin1, latin1Bytes, type Slot } from "../../base/index.ts";
+import { hashSlotOf, latin1, latin1Bytes, type Slot } from "../../base/index.ts";
 import type { Env } from "../../env/index.ts";
 import {
   type CommandSpec,
@@ -237,7 +237,7 @@ export class BlockedClients implements KeyWatch {
   #countOf({ kind, slot, key, mark }: WaitedKey): number {
     const spec = mark !== undefined ? entriesReady : kind === RowKind.list ? LLEN : ZCARD;
     const args = mark === undefined ? [key] : [key, mark];
-    const reply = this.#stateMachine().reads.run(spec, slot, args, 0, COMMAND_WORK_BYTES_MAX, 0);
+    const reply = this.#stateMachine().reads.run(spec, slot, args, 0, Number.POSITIVE_INFINITY, 0);
     const isShared = mark === undefined || !servesAllWaiters(mark);
     // A value that is not in memory may have elements. The woken client finds out.
     if (reply === NOT_RESIDENT) return isShared ? 1 : FOR_ALL;

@@ -1,5 +1,6 @@
 import { mark } from "../../../base/index.ts";
 import { NOT_RESIDENT, OK } from "../../commands/index.ts";
+import { NO_LIMITS } from "../command-limits.ts";
 import {
   InternalRequest,
   type JobReplica,
@@ -9,7 +10,6 @@ import {
   type ShardState,
 } from "../feature.ts";
 import { COLLECT_PAGES } from "../internal-commands.ts";
-import { NO_LIMITS } from "../row-context.ts";
 import type { ShardPages } from "../shard-pages.ts";
 
 /**

@@ -1,5 +1,6 @@
 import { ByteReader, ByteWriter, bytesEqual, mark } from "../../../base/index.ts";
 import { errorReply, OK, type Reply } from "../../commands/index.ts";
+import { NO_LIMITS } from "../command-limits.ts";
 import { type CommandPart, decodeAssembledCommand, decodeCommandPart } from "../command-parts.ts";
 import type { CommandView } from "../entry.ts";
 import {
@@ -11,7 +12,6 @@ import {
   type ShardState,
 } from "../feature.ts";
 import { DROP_STAGED } from "../internal-commands.ts";
-import { NO_LIMITS } from "../row-context.ts";
 
 type Operation = "stagePart" | "runStaged" | "dropStaged";
 

@@ -1,0 +1,31 @@
+/** The meter reports after this much work, which takes about a millisecond. */
+const STEP_BYTES: number = 1024 * 1024;
+
+/**
+ * Lets a node notice that a command is long while the command is still running. Code that runs for long without
+ * returning to the event loop adds its work here. Reading the clock for every row would cost as much as finding the row.
+ */
+export class WorkMeter {
+  readonly #onStep: ((comingBytes: number) => void) | undefined;
+  readonly #stepBytes: number;
+  #leftBytes: number;
+
+  /** `onStep` gets the last amount that was added. It must not touch rows, because a command is running. */
+  constructor(onStep?: (comingBytes: number) => void, stepBytes: number = STEP_BYTES) {
+    this.#onStep = onStep;
+    this.#stepBytes = stepBytes;
+    this.#leftBytes = stepBytes;
+  }
+
+  /** Adds work that is about to be done, in bytes scanned or copied. */
+  add(bytes: number): void {
+    this.#leftBytes -= bytes;
+    if (this.#leftBytes < 0) this.step(bytes);
+  }
+
+  /** Reports now. This is for callers that know that about a millisecond has passed. */
+  step(comingBytes = 0): void {
+    this.#leftBytes = this.#stepBytes;
+    this.#onStep?.(comingBytes);
+  }
+}

@@ -1,0 +1,70 @@
+/**
+ * The limits of one command or EXEC. Every replica checks them when it applies a write, so they belong to the format
+ * level. A read has the limits of its shard's level.
+ */
+import {
+  COMMAND_ROWS_MAX,
+  COMMAND_VALUES_BYTES_MAX,
+  COMMAND_WORK_BYTES_MAX,
+  LEVEL_3,
+  type Level,
+  SherdError,
+} from "../../base/index.ts";
+import { err, type Reply, TOO_MUCH_WORK, VALUES_TOO_LARGE } from "../commands/index.ts";
+
+const GIB = 1024 ** 3;
+
+/** The limits are charged where the command touches rows, whether those were in memory or not. */
+export interface CommandLimits {
+  /** Row look-ups, including repeated ones. */
+  readonly rowsMax: number;
+  /**
+   * The bytes that the command needs in memory at once: the values that it reads and, from level 3 on, also the B+tree
+   * pages that it reads and the writes that it buffers.
+   */
+  readonly valuesBytesMax: number;
+  /** The bytes that the command scans or writes, including repeats. */
+  readonly workBytesMax: number;
+  /** The limits at levels 1 and 2, if they differ. */
+  readonly belowLevel3?: CommandLimits;
+}
+
+/** A command that reaches one of the limits of level 3 has run for 5 to 30 s. */
+export const COMMAND_LIMITS: CommandLimits = {
+  // This is below 2^24, which is the largest size of a Set or a Map.
+  rowsMax: 16_000_000,
+  valuesBytesMax: 1 * GIB,
+  workBytesMax: 8 * GIB,
+  belowLevel3: {
+    rowsMax: COMMAND_ROWS_MAX,
+    valuesBytesMax: COMMAND_VALUES_BYTES_MAX,
+    workBytesMax: COMMAND_WORK_BYTES_MAX,
+  },
+};
+
+/** For commands whose cost has been checked in advance. */
+export const NO_LIMITS: CommandLimits = {
+  rowsMax: Number.POSITIVE_INFINITY,
+  valuesBytesMax: Number.POSITIVE_INFINITY,
+  workBytesMax: Number.POSITIVE_INFINITY,
+};
+
+const TOO_MUCH_MEMORY = err(
+  new SherdError(
+    "SHERD_VALUES_TOO_LARGE",
+    `The values that this command reads and writes exceed ${COMMAND_LIMITS.valuesBytesMax} bytes together.`,
+  ).message,
+);
+
+const TOO_COSTLY = err(
+  new SherdError(
+    "SHERD_TRANSACTION_TOO_COSTLY",
+    `This command, script or transaction needs more than ${COMMAND_LIMITS.rowsMax} look-ups, or scans and copies more than ${COMMAND_LIMITS.workBytesMax} bytes.`,
+  ).message,
+);
+
+/** The reply to a command that has exceeded a limit of this level. */
+export function limitError(level: Level, limit: "values" | "work"): Reply {
+  if (level < LEVEL_3) return limit === "values" ? VALUES_TOO_LARGE : TOO_MUCH_WORK;
+  return limit === "values" ? TOO_MUCH_MEMORY : TOO_COSTLY;
+}
