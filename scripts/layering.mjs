@@ -53,7 +53,7 @@ const mayImport = {
   pubsub: ["commands", "node", "resp"],
   keyspace: ["commands", "state-machine", "node"],
   dispatch: ["commands", "acl", "admission", "node", "keyspace"],
-  "admin/settings": ["commands", "pubsub", "statistics"],
+  "admin/settings": ["cluster", "commands", "pubsub", "statistics"],
   admin: ["commands", "acl", "cluster", "node", "pubsub", "statistics", "admin/settings"],
   "connection/requests": ["commands", "acl", "state-machine", "node", "dispatch", "resp", "statistics", "pubsub"],
   "connection/state": [

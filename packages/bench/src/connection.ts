@@ -88,6 +88,7 @@ class FakeNode {
       warnRateLimited: () => {},
       requestIteration: () => {},
       changeMembers: () => undefined,
+      changeSettings: () => undefined,
       finishUpgrade: () => undefined,
       onIterationEnd: (listener) => void this.#listeners.push(listener),
     };

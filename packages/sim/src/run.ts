@@ -1,5 +1,5 @@
 import { crc32, type GroupId, LEVEL_1, LEVEL_NEWEST, observeMarks, slot } from "sherd/core/base";
-import { type ClusterMap, NEW_MARKS } from "sherd/core/replication/cluster";
+import { type ClusterMap, coordinatorOf, NEW_MARKS, placementsOf } from "sherd/core/replication/cluster";
 import type { Keyspace, SnapshotReader } from "sherd/core/storage/store";
 import {
   checkAborts,
@@ -273,7 +273,11 @@ class Run {
       const levels = this.#intactHosts.flatMap(
         ({ node }) => node?.status().groups.map(({ level }) => level) ?? [LEVEL_1],
       );
-      if (levels.every((level) => level === LEVEL_NEWEST)) return true;
+      const hasCoordinator = this.#intactHosts.every(({ node }) => {
+        const group = node && coordinatorOf(node.map);
+        return group !== undefined && node?.leaderOf(group) !== undefined;
+      });
+      if (hasCoordinator && levels.every((level) => level === LEVEL_NEWEST)) return true;
       const away = dead.filter(({ node }) => node === undefined);
       for (const host of this.#intactHosts) if (operator.ask(host, away)) break;
       return false;
@@ -289,7 +293,7 @@ class Run {
     this.#world.run(this.#world.nowMs + MEMBERS_MS, isSound);
     if (isSound()) return;
     const map = this.#intactHosts[0]?.node?.map;
-    const members = JSON.stringify([map?.membership, map?.metaReplicas, map?.shards]);
+    const members = JSON.stringify([map?.membership, map && placementsOf(map)]);
     const invariant = "corrupt replicas are rebuilt";
     throw new Violation(invariant, `not within ${MEMBERS_MS} ms. ${members} ${this.#situation()}`);
   }

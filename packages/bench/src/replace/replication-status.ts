@@ -7,6 +7,7 @@ interface Status {
     readonly nodes: readonly { readonly id: string }[];
     readonly metaReplicas: Replicas;
     readonly shards: readonly { readonly replicas: Replicas }[];
+    readonly slotlessShards?: readonly { readonly replicas: Replicas }[];
   };
 }
 
@@ -22,7 +23,7 @@ export async function isFullyReplicated(statusUrl: string): Promise<boolean> {
   const status = await fetchStatus(statusUrl);
   if (status === undefined) return false;
   const { id, ready, groups, map } = status;
-  const all = [map.metaReplicas, ...map.shards.map(({ replicas }) => replicas)];
+  const all = [map.metaReplicas, ...[...map.shards, ...(map.slotlessShards ?? [])].map(({ replicas }) => replicas)];
   return (
     ready &&
     map.nodes.length === COPIES &&

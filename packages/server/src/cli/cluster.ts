@@ -64,7 +64,8 @@ async function upgrade(options: UpgradeOptions): Promise<ExitCode> {
   return EXIT.no;
 }
 
-const isFinished = ({ groups }: ClusterStatus): boolean => groups.every(({ level }) => level === LEVEL_NEWEST);
+const isFinished = ({ groups, coordinator }: ClusterStatus): boolean =>
+  groups.every(({ level }) => level === LEVEL_NEWEST) && coordinator?.leader !== undefined;
 
 /** Sends the request to one node, which informs the others. Returns the reason if the node rejects it. */
 async function finish({ nodes }: ClusterStatus, options: UpgradeOptions): Promise<string | undefined> {

@@ -1,6 +1,7 @@
 import type { Command } from "commander";
-import { LEVEL_NEWEST } from "../core/base/index.ts";
+import { LEVEL_NEWEST, META_GROUP } from "../core/base/index.ts";
 import {
+  allGroupsOf,
   type ClusterStatus,
   type GroupSummary,
   needsUpgradeTo,
@@ -67,8 +68,8 @@ export function formatStatus(status: ClusterStatus): string {
     `${node.addresses.grpcPort}`,
     `${node.addresses.httpPort}`,
   ]);
-  const groups = status.groups.map((group) => [
-    group.slots.length === 0 ? "meta" : `${group.group}`,
+  const groups = allGroupsOf(status).map((group) => [
+    group === status.coordinator ? "coordinator" : group.group === META_GROUP ? "meta" : `${group.group}`,
     describeSlots(group),
     group.leader ?? "NONE",
     group.term === undefined ? "?" : `${group.term}`,
@@ -80,10 +81,10 @@ export function formatStatus(status: ClusterStatus): string {
     for (const { text } of problems) sayers.set(text, [...(sayers.get(text) ?? []), name]);
   }
   const problems = [...sayers].map(([text, names]) => `${names.join(", ")}: ${text}`);
-  const leaderless = status.groups.filter((group) => group.leader === undefined).length;
+  const leaderless = allGroupsOf(status).filter((group) => group.leader === undefined).length;
   const verdict = status.ok
     ? "Every shard has a leader."
-    : `${leaderless} of ${status.groups.length} groups have no leader among the reachable nodes.`;
+    : `${leaderless} of ${groups.length} groups have no leader among the reachable nodes.`;
   return [
     `cluster ${status.clusterId}, map version ${status.mapVersion}${levelOf(status)}`,
     "",

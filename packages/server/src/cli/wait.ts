@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Command } from "commander";
-import { SherdError } from "../core/base/index.ts";
-import type { ClusterStatus } from "../daemon/status-summary.ts";
+import { META_GROUP, SherdError } from "../core/base/index.ts";
+import { allGroupsOf, type ClusterStatus } from "../daemon/status-summary.ts";
 import { EXIT, type ExitCode, runSubcommand } from "./exit.ts";
 import { integerIn } from "./options.ts";
 import { addStatusOptions, clusterStatus, type StatusOptions } from "./status.ts";
@@ -73,10 +73,15 @@ async function whatIsMissing(options: WaitOptions): Promise<Missing[]> {
   if (options.ready === true && status.ok && status.rebalancing) {
     return [{ who: "the rebalancing", why: "replicas are still being moved between nodes" }];
   }
-  return status.groups
+  return allGroupsOf(status)
     .filter(({ leader }) => leader === undefined)
-    .map(({ group, slots }) => ({
-      who: slots.length === 0 ? "the cluster map" : `shard ${group}`,
+    .map(({ group }) => ({
+      who:
+        group === status.coordinator?.group
+          ? "the coordinator"
+          : group === META_GROUP
+            ? "the cluster map"
+            : `shard ${group}`,
       why: "has no leader among the reachable nodes",
     }));
 }

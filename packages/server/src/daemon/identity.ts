@@ -56,6 +56,7 @@ const identitySchema = z.object({
   format: level,
   least: level.default(LEVEL_1),
   without: z.array(hexId.transform(nodeId)).default([]),
+  created: level.optional(),
   cluster: hexId,
   node: hexId.transform(nodeId),
   name: z.string().min(1),
@@ -150,9 +151,9 @@ function newIdentity(file: ClusterFile | undefined, name: string): Identity {
 
 /** The identity is durable when this function returns. */
 export function writeIdentity(path: string, { levels, ...identity }: Identity, fs: FileSystem = nodeFs): void {
-  const { marked: format, least, without } = levels;
+  const { marked: format, least, without, created } = levels;
   // Keep the layout of release 0.1.0 for as long as that release may open the directory.
-  const marks = format === LEVEL_1 ? { format } : { format, least, without };
+  const marks = format === LEVEL_1 ? { format } : { format, least, without, created };
   const json = { ...marks, ...identity, plan: clusterMapToJson(identity.plan) };
   writeFileDurably(dataPaths(path).identity, `${JSON.stringify(json, undefined, 2)}\n`, fs);
 }
@@ -174,8 +175,8 @@ function readIdentity(path: string, fs: FileSystem): Identity {
   if (!result.success) {
     throw new SherdError("SHERD_DATA_FORMAT", `${path} is corrupt: ${describeIssues(result.error)}.`);
   }
-  const { format: marked, least, without, ...identity } = result.data;
-  return { ...identity, levels: { marked, least, without } };
+  const { format: marked, least, without, created, ...identity } = result.data;
+  return { ...identity, levels: { marked, least, without, ...(created !== undefined && { created }) } };
 }
 
 function checkOwner(identity: Identity, path: string, file: ClusterFile | undefined, name: string): void {

@@ -21,6 +21,14 @@ const slotNumber = z
   .min(0)
   .max(SLOT_COUNT - 1);
 const replicas = z.array(z.object({ replica: z.int().min(1).transform(replicaId), node }));
+const shards = z.array(
+  z.object({
+    group: count.transform(groupId),
+    slots: z.array(z.object({ from: slotNumber, to: slotNumber })),
+    replicas,
+    epoch: count,
+  }),
+);
 
 /** The JSON form of a cluster map. It has the same fields, but `nodes` is an array. */
 export interface ClusterMapJson {
@@ -52,14 +60,9 @@ export const clusterMapSchema: z.ZodType<ClusterMap> = z
       }),
     ),
     metaReplicas: replicas,
-    shards: z.array(
-      z.object({
-        group: count.transform(groupId),
-        slots: z.array(z.object({ from: slotNumber, to: slotNumber })),
-        replicas,
-        epoch: count,
-      }),
-    ),
+    shards,
+    slotlessShards: shards.optional(),
+    coordinator: count.transform(groupId).optional(),
   })
   .transform((map): ClusterMap => {
     const nodes = map.nodes.map((info): [NodeId, NodeInfo] => [info.id, { ...info, directory: info.directory }]);

@@ -2,12 +2,14 @@ import type { GroupId, Level, NodeId } from "../core/base/index.ts";
 import { LEVEL_1, META_GROUP } from "../core/base/index.ts";
 import type { GroupStatus, NodeStatus, Problem } from "../core/node/index.ts";
 import { Role } from "../core/raft/index.ts";
-import type {
-  ClusterMap,
-  NodeAddresses,
-  NodeLevels,
-  ReplicaInfo,
-  SlotRange,
+import {
+  allShardsOf,
+  type ClusterMap,
+  coordinatorOf,
+  type NodeAddresses,
+  type NodeLevels,
+  type ReplicaInfo,
+  type SlotRange,
 } from "../core/replication/cluster/index.ts";
 import { hasPendingMoves } from "./pending-moves.ts";
 
@@ -22,6 +24,8 @@ export interface ClusterStatus {
   readonly nodes: readonly NodeSummary[];
   /** The meta group and the shards. */
   readonly groups: readonly GroupSummary[];
+  /** The coordinator's shard, which has no slots. Undefined until the cluster is at format level 3. */
+  readonly coordinator?: GroupSummary | undefined;
 }
 
 export interface NodeSummary {
@@ -114,7 +118,7 @@ export function summarize(
 
   const groups = [
     summary(META_GROUP, [], map.metaReplicas),
-    ...map.shards.map((shard) => summary(shard.group, shard.slots, shard.replicas)),
+    ...allShardsOf(map).map((shard) => summary(shard.group, shard.slots, shard.replicas)),
   ];
   const nodes = [...map.nodes.values()].map((info): NodeSummary => {
     const reply = replies.get(info.id);
@@ -133,7 +137,15 @@ export function summarize(
   });
   const ok = groups.every((group) => group.leader !== undefined);
   const rebalancing = hasPendingMoves(map, (node) => replies.has(node));
-  return { ok, clusterId: map.clusterId, mapVersion: map.version, rebalancing, nodes, groups };
+  return {
+    ok,
+    clusterId: map.clusterId,
+    mapVersion: map.version,
+    rebalancing,
+    nodes,
+    groups: groups.filter(({ group }) => group !== coordinatorOf(map)),
+    coordinator: groups.find(({ group }) => group === coordinatorOf(map)),
+  };
 }
 
 /**
@@ -145,6 +157,10 @@ export function needsUpgradeTo(level: Level, { ok, nodes, groups }: ClusterStatu
   if (!groups.some((group) => group.level !== undefined && group.level < level)) return false;
   return nodes.some(({ state, levels }) => (state === "unreachable" ? ok : (levels?.marked ?? LEVEL_1) < level));
 }
+
+/** The meta group, the shards and the coordinator. */
+export const allGroupsOf = ({ groups, coordinator }: ClusterStatus): readonly GroupSummary[] =>
+  coordinator === undefined ? groups : [...groups, coordinator];
 
 function highestLevel(replicas: readonly (ReplicaReport | undefined)[]): Level | undefined {
   const levels = replicas.flatMap((replica) => (replica === undefined ? [] : [replica.level ?? LEVEL_1]));

@@ -1,5 +1,5 @@
 import { SLOT_COUNT } from "sherd/core/base";
-import type { ClusterMap } from "sherd/core/replication/cluster";
+import { allShardsOf, type ClusterMap } from "sherd/core/replication/cluster";
 import { Violation } from "../world/index.ts";
 
 /**
@@ -9,7 +9,9 @@ import { Violation } from "../world/index.ts";
 export class SlotOwnership {
   readonly #owners: Map<number, { readonly node: string; readonly shards: string }> = new Map();
 
-  check(node: string, { version, shards, metaReplicas }: ClusterMap): void {
+  check(node: string, map: ClusterMap): void {
+    const { version, metaReplicas, coordinator, settings } = map;
+    const shards = allShardsOf(map);
     // A joining node has an empty map until it has contacted the cluster.
     if (shards.length === 0) return;
     const owners = new Array<number | undefined>(SLOT_COUNT);
@@ -32,7 +34,7 @@ export class SlotOwnership {
     const free = owners.findIndex((owner) => owner === undefined);
     if (free >= 0) throw wrong(`${node}: slot ${free} belongs to no shard`);
     if (replicas.size < members) throw wrong(`${node}: a replica id is used twice`);
-    this.#compare(node, version, JSON.stringify([shards, metaReplicas]));
+    this.#compare(node, version, JSON.stringify([shards, metaReplicas, coordinator, settings]));
   }
 
   #compare(node: string, version: number, shards: string): void {

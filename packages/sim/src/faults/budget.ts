@@ -64,5 +64,7 @@ function membersByGroup(plan: ClusterMap): Map<GroupId, readonly NodeId[]> {
       group,
       replicas.map(({ node }) => node),
     );
+  // The coordinator's shard is added later. It gets the next group id, and a replica on every node of the plan.
+  groups.set((plan.shards.length + 1) as GroupId, [...plan.nodes.keys()]);
   return groups;
 }

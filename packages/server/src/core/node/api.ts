@@ -1,7 +1,7 @@
 import type { GroupId, NodeId, Slot } from "../base/index.ts";
 import type { AdmissionControl } from "../execution/admission/index.ts";
 import type { Reply } from "../execution/commands/index.ts";
-import type { ClusterMap } from "../replication/cluster/index.ts";
+import type { ClusterMap, ClusterSettings } from "../replication/cluster/index.ts";
 import type { LeaderHint } from "../replication/leadership/index.ts";
 import type { Published } from "../replication/messages/index.ts";
 import type { Request } from "../replication/replica/index.ts";
@@ -71,6 +71,8 @@ export interface NodeApi {
   changeUsers(change: ChangeUsers, complete: (reply: Reply) => void): void;
   /** Changes the membership. Replies OK once the change is committed. Replicas then move in the background. */
   changeMembers(make: ChangeMembers, complete: (reply: Reply) => void): void;
+  /** Changes settings of the cluster. Replies OK once this node's map has them; other nodes follow shortly. */
+  changeSettings(settings: Partial<ClusterSettings>, complete: (reply: Reply) => void): void;
   /**
    * Records the operator's promise that no node will be downgraded (see `Upgrade`). `without` names nodes that will
    * never return. Returns the reason if the upgrade cannot be finished. Otherwise it finishes in the background.

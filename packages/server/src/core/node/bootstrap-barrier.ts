@@ -59,6 +59,11 @@ export class BootstrapBarrier {
     else this.#waiting.push(done);
   }
 
+  /** True if no replica is held back. */
+  get isOpen(): boolean {
+    return this.#waiting.length === 0;
+  }
+
   /** The nodes that the barrier is waiting for. Nodes that an operator has declared lost are not included. */
   get missingNodes(): NodeId[] {
     if (this.#waiting.length === 0) return [];

@@ -9,6 +9,7 @@ import type { Upgrade } from "../replication/upgrade/index.ts";
 import type { Store } from "../storage/store/index.ts";
 import type { Log } from "../storage/wal/index.ts";
 import type { BootstrapBarrier } from "./bootstrap-barrier.ts";
+import type { CoordinatorSetup } from "./coordinator-setup.ts";
 import type { MapChanges } from "./map-changes.ts";
 import type { MembershipController } from "./membership-controller.ts";
 import type { ReplicaHost } from "./replica-host.ts";
@@ -22,6 +23,7 @@ const HINT_TICKS = 10;
 const EXEC_ROUNDS_MAX = 64;
 
 interface EventLoopDependencies {
+  readonly coordinatorSetup: CoordinatorSetup;
   readonly env: Env;
   readonly raft: RaftCore;
   readonly raftEvents: RaftEvents;
@@ -95,6 +97,8 @@ export class EventLoop {
     log.flush();
     links.flush();
     scheduler.applyAndServe();
+    this.#deps.coordinatorSetup.check();
+    this.#deps.reconciler.checkMap();
     admission.runIteration();
     store.runIteration();
     // Hints carry the map's version, so other nodes fetch a new map now instead of after the next periodic hints.
@@ -122,7 +126,7 @@ export class EventLoop {
     store.tick();
     this.#deps.bootstrapBarrier.check();
     mapChanges.tick();
-    this.#deps.reconciler.reconcile();
+    this.#deps.reconciler.tick();
     this.#deps.upgrade.tick();
     requests.tick();
     admission.foregroundLoad.tick(nowMs);

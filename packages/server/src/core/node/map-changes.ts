@@ -4,11 +4,15 @@ import type { CommandSpec, Reply } from "../execution/commands/index.ts";
 import { ANNOUNCE, MAP_VERSION, MEMBERS, USERS } from "../execution/state-machine/index.ts";
 import {
   admitNode,
+  type ClusterSettings,
+  EDIT_MAP,
+  encodeMapEdit,
   encodeMembersChange,
   encodeUsersChange,
   type JoinCredentials,
   type JoinReply,
   type JoinRequest,
+  type MapEdit,
   type MembersChange,
   mayTakePlannedId,
   type NodeInfo,
@@ -28,7 +32,7 @@ interface MapChangesDependencies {
   readonly requests: Pick<Requests, "route">;
 }
 
-/** Submits this node's changes of the cluster map to the meta group: its own addresses, users, and membership. */
+/** Submits this node's changes of the cluster map to the meta group: its own addresses, users, members and settings. */
 export class MapChanges {
   readonly #self: NodeInfo;
   readonly #deps: MapChangesDependencies;
@@ -49,12 +53,17 @@ export class MapChanges {
     this.#memberChanges = new MemberChanges(deps.env, deps.map, {
       askVersion: (complete) => this.#submit(MAP_VERSION, [], complete),
       propose: (change, complete) => this.proposeMembers(change, complete),
+      proposeEdit: (edit, complete) => this.proposeEdit(edit, complete),
       wantMap,
     });
   }
 
   changeMembers(make: ChangeMembers, complete: (reply: Reply) => void): void {
     this.#memberChanges.change(make, complete);
+  }
+
+  changeSettings(settings: Partial<ClusterSettings>, complete: (reply: Reply) => void): void {
+    this.#memberChanges.changeSettings(settings, complete);
   }
 
   /**
@@ -92,6 +101,10 @@ export class MapChanges {
     const isFirst = this.#deps.map.current.membership === undefined;
     const named = isFirst ? { ...change, clusterId: this.#drawClusterId() } : change;
     this.#submit(MEMBERS, [encodeMembersChange(named)], complete);
+  }
+
+  proposeEdit(edit: MapEdit, complete: (reply: Reply) => void): void {
+    this.#submit(EDIT_MAP, [encodeMapEdit(edit)], complete);
   }
 
   #drawClusterId(): ClusterId {

@@ -1,9 +1,19 @@
-import { REQUEST_MS_MAX } from "../base/index.ts";
+import { REQUEST_MS_MAX, SherdError } from "../base/index.ts";
 import type { Env } from "../env/index.ts";
 import { type ErrorReply, err, errorReply, OK, type Reply } from "../execution/commands/index.ts";
-import { type CurrentMap, MAP_CONFLICT, type MembersChange, MembershipDraft } from "../replication/cluster/index.ts";
+import {
+  type ClusterMap,
+  type ClusterSettings,
+  type CurrentMap,
+  clusterSettingsOf,
+  coordinatorOf,
+  MAP_CONFLICT,
+  type MapEdit,
+  type MembersChange,
+  MembershipDraft,
+} from "../replication/cluster/index.ts";
 
-/** The maximum number of membership changes that can be pending on one node. */
+/** The maximum number of changes that can be pending on one node. */
 const MEMBER_CHANGES_WAITING_MAX = 64;
 
 /**
@@ -17,12 +27,18 @@ export interface MembersProposer {
   /** Reads the version of the map. The read is linearizable. */
   askVersion(complete: (reply: Reply) => void): void;
   propose(change: MembersChange, complete: (reply: Reply) => void): void;
+  proposeEdit(edit: MapEdit, complete: (reply: Reply) => void): void;
   /** Fetches the map if the local copy is older than this version. */
   wantMap(version: number): void;
 }
 
+/** Returns the reply if the map needs no change or allows none, and otherwise a function that proposes the change. */
+type Plan = (map: ClusterMap) => Reply | ((complete: (reply: Reply) => void) => void);
+
 interface PendingChange {
-  readonly make: ChangeMembers;
+  plan: Plan;
+  /** The change completes only when this node's map has it. */
+  readonly awaitsResult: boolean;
   readonly complete: (reply: Reply) => void;
   readonly untilMs: number;
   /** The map version that must be available locally before the next attempt. Undefined while a reply is outstanding. */
@@ -30,17 +46,20 @@ interface PendingChange {
 }
 
 const TOO_MANY: ErrorReply = err(
-  `${MEMBER_CHANGES_WAITING_MAX} membership changes are already pending on this node; try again later`,
+  `${MEMBER_CHANGES_WAITING_MAX} changes of the cluster map are already pending on this node; try again later`,
 );
 const UNKNOWN: ErrorReply = errorReply(
   "INDETERMINATE",
-  "the membership change timed out and may or may not take effect; it is safe to repeat it",
+  "the change of the cluster map timed out and may or may not take effect; it is safe to repeat it",
+);
+const NOT_UPGRADED: ErrorReply = err(
+  new SherdError("SHERD_LEVEL_NOT_YET", "The settings of the cluster need format level 3.").message,
 );
 
 /**
- * Runs the membership changes that operators request on this node, with optimistic concurrency control. A change is
+ * Runs the changes of membership and settings that operators request on this node, with optimistic concurrency control. A change is
  * computed from a map that is at least as new as the request, because an older map could wrongly show it as unnecessary
- * or impossible. The change takes effect only if the membership is still the same; otherwise it is computed again.
+ * or impossible. The change takes effect only if what it is based on is still the same; otherwise it is computed again.
  */
 export class MemberChanges {
   readonly #env: Pick<Env, "monotonicMs">;
@@ -56,9 +75,32 @@ export class MemberChanges {
 
   /** Completes with OK or an error, within REQUEST_MS_MAX. */
   change(make: ChangeMembers, complete: (reply: Reply) => void): void {
+    const plan: Plan = (map) => {
+      const draft = new MembershipDraft(map);
+      const problem = make(draft);
+      const { change } = draft;
+      if (problem !== undefined) return err(problem);
+      return change === undefined ? OK : (done) => this.#proposer.propose(change, done);
+    };
+    this.#begin(plan, false, complete);
+  }
+
+  /** Completes with OK once this node's map has the settings, or with an error, within REQUEST_MS_MAX. */
+  changeSettings(settings: Partial<ClusterSettings>, complete: (reply: Reply) => void): void {
+    const plan: Plan = (map) => {
+      const current = clusterSettingsOf(map);
+      const fields = Object.keys(settings) as (keyof ClusterSettings)[];
+      if (fields.every((field) => settings[field] === current[field])) return OK;
+      if (coordinatorOf(map) === undefined) return NOT_UPGRADED;
+      return (done) => this.#proposer.proposeEdit({ expected: map.version, settings }, done);
+    };
+    this.#begin(plan, true, complete);
+  }
+
+  #begin(plan: Plan, awaitsResult: boolean, complete: (reply: Reply) => void): void {
     if (this.#waiting.length >= MEMBER_CHANGES_WAITING_MAX) return complete(TOO_MANY);
     const untilMs = this.#env.monotonicMs() + REQUEST_MS_MAX;
-    const waiting: PendingChange = { make, complete, untilMs, awaited: undefined };
+    const waiting: PendingChange = { plan, awaitsResult, complete, untilMs, awaited: undefined };
     this.#waiting = [...this.#waiting, waiting];
     this.#proposer.askVersion((reply) => {
       if (reply.type === "integer") this.#await(waiting, Number(reply.value));
@@ -83,14 +125,14 @@ export class MemberChanges {
 
   #attempt(waiting: PendingChange): void {
     waiting.awaited = undefined;
-    const draft = new MembershipDraft(this.#map.current);
-    const problem = waiting.make(draft);
-    if (problem !== undefined) return this.#finish(waiting, err(problem));
-    if (draft.change === undefined) return this.#finish(waiting, OK);
-    this.#proposer.propose(draft.change, (reply) => {
-      if (reply.type !== "error") this.#finish(waiting, OK);
-      else if (reply.kind === MAP_CONFLICT) this.#await(waiting, Number(reply.text));
-      else this.#finish(waiting, reply);
+    const plan = waiting.plan(this.#map.current);
+    if (typeof plan !== "function") return this.#finish(waiting, plan);
+    plan((reply) => {
+      if (reply.type === "error" && reply.kind === MAP_CONFLICT) this.#await(waiting, Number(reply.text));
+      else if (reply.type === "integer" && waiting.awaitsResult) {
+        waiting.plan = () => OK;
+        this.#await(waiting, Number(reply.value));
+      } else this.#finish(waiting, reply.type === "error" ? reply : OK);
     });
   }
 

@@ -3,7 +3,7 @@ import type { Env } from "../env/index.ts";
 import type { AdmissionControl } from "../execution/admission/index.ts";
 import { type Reply, SLOT_NOT_SERVED } from "../execution/commands/index.ts";
 import type { RaftCore } from "../raft/index.ts";
-import type { ClusterMap } from "../replication/cluster/index.ts";
+import type { ClusterMap, ClusterSettings } from "../replication/cluster/index.ts";
 import type { LeaderHint } from "../replication/leadership/index.ts";
 import type { Published } from "../replication/messages/index.ts";
 import type { Replica, Request } from "../replication/replica/index.ts";
@@ -114,6 +114,10 @@ export class Node implements NodeApi {
 
   changeMembers(make: ChangeMembers, complete: (reply: Reply) => void): void {
     this.components.mapChanges.changeMembers(make, complete);
+  }
+
+  changeSettings(settings: Partial<ClusterSettings>, complete: (reply: Reply) => void): void {
+    this.components.mapChanges.changeSettings(settings, complete);
   }
 
   finishUpgrade(without: readonly string[]): string | undefined {

@@ -1,7 +1,7 @@
 import { type GroupId, type Index, index, META_GROUP, NO_REPLICA, type ReplicaId, SherdError } from "../base/index.ts";
 import { AppliedState, initialSystemRows, keptAfter, putVoteOnlyRows } from "../execution/state-machine/index.ts";
 import { BOOTSTRAP, type GroupStart } from "../raft/index.ts";
-import { type ClusterMap, isRemoved, membersOf, metaSystemRows } from "../replication/cluster/index.ts";
+import { allShardsOf, type ClusterMap, isRemoved, membersOf, metaSystemRows } from "../replication/cluster/index.ts";
 import { positionWithoutRows, recoverGroup } from "../replication/replica/index.ts";
 import type { Keyspace } from "../storage/store/index.ts";
 import type { RecoveredGroup } from "../storage/wal/index.ts";
@@ -26,8 +26,8 @@ interface PlannedReplica {
  * Recovers a node from its write-ahead log and its store.
  *
  * On the first start this creates the replicas that the initial map assigns to the node, each durably before the next.
- * After an interruption it creates those that are still missing. Once the membership has changed, `ReplicaReconciler`
- * creates new replicas instead. Replicas that the map lists as removed are deleted here, because their logs may already
+ * After an interruption it creates those that are still missing. `ReplicaReconciler` creates the replicas
+ * that are added later. Replicas that the map lists as removed are deleted here, because their logs may already
  * be gone.
  *
  * `ready` is called when all replicas exist. New replicas still wait at the `BootstrapBarrier`, and the caller must
@@ -81,9 +81,14 @@ function missingHere(options: OpenNodeOptions, cleared: ReadonlySet<GroupId>): P
   const missing = plannedHere(options).filter(({ group }) => !present.has(group));
   // After a membership change, `ReplicaReconciler` creates the replicas. They are not initial members of their groups.
   const changed = map.membership !== undefined;
-  const lost = missing.find(
-    ({ group }) => bootstrapped && (!changed || (log.recovered.has(group) && !cleared.has(group))),
+  const hadLog = (group: GroupId): boolean => log.recovered.has(group) && !cleared.has(group);
+  const added = allShardsOf(map).filter(
+    ({ group, creation, replicas }) =>
+      creation !== undefined && !present.has(group) && replicas.some(({ node }) => node === self.id),
   );
+  const lost =
+    missing.find(({ group }) => bootstrapped && (!changed || hadLog(group))) ??
+    added.find(({ group }) => hadLog(group));
   if (lost !== undefined) {
     throw new SherdError("SHERD_STORE_DAMAGED", `Group ${lost.group} is missing from the store of node ${self.name}.`);
   }
@@ -99,6 +104,7 @@ function plannedHere(options: OpenNodeOptions): PlannedReplica[] {
     }
   }
   for (const shard of map.shards) {
+    if (shard.creation !== undefined) continue;
     for (const member of shard.replicas) {
       if (member.node !== self.id) continue;
       const voters = shard.replicas.map((other) => other.replica);

@@ -1,18 +1,34 @@
 import { type GroupId, index, META_GROUP, NO_REPLICA, type NodeId, type ReplicaId, term } from "../base/index.ts";
 import type { Env } from "../env/index.ts";
-import { waitingSystemRows } from "../execution/state-machine/index.ts";
-import type { GroupStart } from "../raft/index.ts";
-import { type CurrentMap, isRemoved, placementsOf, waitingMetaRows } from "../replication/cluster/index.ts";
+import { newShardRows, waitingSystemRows } from "../execution/state-machine/index.ts";
+import { BOOTSTRAP, type GroupStart, type RaftCore } from "../raft/index.ts";
+import {
+  allShardsOf,
+  type ClusterMap,
+  type CurrentMap,
+  isRemoved,
+  placementsOf,
+  preferredLeader,
+  type ShardCreation,
+  shardInfoOf,
+  waitingMetaRows,
+} from "../replication/cluster/index.ts";
 import type { Replica } from "../replication/replica/index.ts";
-import type { Store } from "../storage/store/index.ts";
+import type { Keyspace, Store } from "../storage/store/index.ts";
 import type { Log } from "../storage/wal/index.ts";
+import type { BootstrapBarrier } from "./bootstrap-barrier.ts";
 import type { ReplicaHost } from "./replica-host.ts";
+
+/** After this many ticks, the election of a new shard's first leader is left to Raft's timeout. */
+const CAMPAIGN_TICKS = 40;
 
 interface ReconcilerDependencies {
   readonly self: NodeId;
   readonly env: Pick<Env, "log" | "requestIteration">;
   readonly map: CurrentMap;
-  readonly log: Pick<Log, "remove">;
+  readonly log: Pick<Log, "remove" | "reset">;
+  readonly raft: Pick<RaftCore, "campaign">;
+  readonly bootstrapBarrier: Pick<BootstrapBarrier, "isOpen">;
   readonly store: Pick<Store, "keyspaces" | "createKeyspace" | "dropKeyspace" | "flushToTables">;
   readonly replicas: ReadonlyMap<GroupId, Replica>;
   readonly host: Pick<ReplicaHost, "open" | "close">;
@@ -26,6 +42,9 @@ export class ReplicaReconciler {
   readonly #deps: ReconcilerDependencies;
   /** Groups whose replica is being created or deleted. */
   readonly #busy: Set<GroupId> = new Set();
+  /** The new shards in which this node campaigns, with the number of ticks for which it goes on. */
+  readonly #campaigns: Map<GroupId, number> = new Map();
+  #reconciled: ClusterMap | undefined;
   /** The number of corrupt replicas deleted since the process started. */
   corruptReplicasRemoved = 0;
 
@@ -33,14 +52,26 @@ export class ReplicaReconciler {
     this.#deps = deps;
   }
 
-  /**
-   * Starts the creations and deletions that are possible now. This is called on every tick, so the rest follow later.
-   */
-  reconcile(): void {
+  tick(): void {
+    this.#reconcile();
+    for (const [group, ticksLeft] of this.#campaigns) this.#campaign(group, ticksLeft);
+  }
+
+  /** Call this in every iteration, so that a new shard does not wait for a tick. */
+  checkMap(): void {
+    if (this.#deps.map.current !== this.#reconciled) this.#reconcile();
+  }
+
+  /** Starts the creations and deletions that are possible now. The rest follow on later ticks. */
+  #reconcile(): void {
     const { self, map, replicas, store } = this.#deps;
-    // Until the membership changes, all replicas are created by `openNode`.
-    if (map.current.membership === undefined) return;
-    for (const { group, replicas: members } of placementsOf(map.current)) {
+    this.#reconciled = map.current;
+    // Until the membership changes, the replicas of the bootstrap plan are created by `openNode`.
+    const placements =
+      map.current.membership === undefined
+        ? allShardsOf(map.current).filter(({ creation }) => creation !== undefined)
+        : placementsOf(map.current);
+    for (const { group, replicas: members } of placements) {
       if (this.#busy.has(group)) continue;
       const here = replicas.get(group);
       if (here !== undefined) {
@@ -51,21 +82,55 @@ export class ReplicaReconciler {
       if (planned === undefined) continue;
       // A replica that has rows but is not running is waiting at the `BootstrapBarrier`.
       const isAtBarrier = store.keyspaces.some((keyspace) => keyspace.group === group);
-      if (!isAtBarrier) this.#create(group, planned.replica);
+      if (isAtBarrier) continue;
+      const creation = shardInfoOf(map.current, group)?.creation;
+      if (creation?.voters.includes(planned.replica) !== true) this.#createWaiting(group, planned.replica);
+      // A directory that waits at the barrier may be a wiped one, whose replica has voted before.
+      else if (this.#deps.bootstrapBarrier.isOpen) this.#createVoter(group, planned.replica, creation);
     }
   }
 
-  #create(group: GroupId, replica: ReplicaId): void {
-    const { store, map, env } = this.#deps;
+  /** Creates a replica that joins an existing group. */
+  #createWaiting(group: GroupId, replica: ReplicaId): void {
+    const rows = group === META_GROUP ? waitingMetaRows(this.#deps.map.current) : waitingSystemRows();
+    this.#create(group, replica, rows, (keyspace) => this.#deps.host.open(keyspace, emptyGroupStart(group, replica)));
+  }
+
+  /** Creates one of the first voters of a new shard. */
+  #createVoter(group: GroupId, replica: ReplicaId, { voters, level }: ShardCreation): void {
+    const { self, map, log, host } = this.#deps;
+    this.#create(group, replica, newShardRows(voters, level), (keyspace) => {
+      const start = firstGroupStart(group, replica, voters);
+      log.reset(group, start.truncated.index, start.truncated.term, start.hardState, () => {});
+      host.open(keyspace, start);
+      if (preferredLeader(map.current, group)?.node === self) this.#campaign(group, CAMPAIGN_TICKS);
+    });
+  }
+
+  /**
+   * Spares a new shard its first election timeout. The other nodes drop the pre-vote until they have created their
+   * replicas, so it is repeated on every tick until an election has begun.
+   */
+  #campaign(group: GroupId, ticksLeft: number): void {
+    const replica = this.#deps.replicas.get(group);
+    if (ticksLeft === 0 || replica?.serves !== true || replica.term !== BOOTSTRAP.term) {
+      this.#campaigns.delete(group);
+      return;
+    }
+    this.#campaigns.set(group, ticksLeft - 1);
+    this.#deps.raft.campaign(group);
+  }
+
+  #create(group: GroupId, replica: ReplicaId, rows: Map<string, Uint8Array>, open: (keyspace: Keyspace) => void): void {
+    const { store, env } = this.#deps;
     this.#busy.add(group);
-    const rows = group === META_GROUP ? waitingMetaRows(map.current) : waitingSystemRows();
     store.createKeyspace(group, replica, rows, (keyspace) =>
       // The replica's votes and entries go to the write-ahead log, but its creation does not and could not be replayed.
       // So the store must be flushed to SSTables before the replica starts.
       store.flushToTables(() => {
         this.#busy.delete(group);
         env.log("info", "replica created", { group, replica });
-        this.#deps.host.open(keyspace, emptyGroupStart(group, replica));
+        open(keyspace);
       }),
     );
     env.requestIteration();
@@ -96,5 +161,18 @@ const emptyGroupStart = (group: GroupId, replica: ReplicaId): GroupStart => ({
   truncated: { index: index(0), term: term(0) },
   termRuns: [],
   last: index(0),
+  entries: [],
+});
+
+/** The Raft state of one of the first voters of a group. */
+const firstGroupStart = (group: GroupId, replica: ReplicaId, voters: readonly ReplicaId[]): GroupStart => ({
+  group,
+  replica,
+  hardState: { term: BOOTSTRAP.term, vote: NO_REPLICA, commit: BOOTSTRAP.index },
+  confState: { voters, learners: [], votersOutgoing: [], learnersNext: [], autoLeave: false },
+  applied: BOOTSTRAP.index,
+  truncated: { index: BOOTSTRAP.index, term: BOOTSTRAP.term },
+  termRuns: [],
+  last: BOOTSTRAP.index,
   entries: [],
 });

@@ -120,7 +120,8 @@ function serveMetrics(node: NodeApi, metrics: NonNullable<HttpOptions["metrics"]
 /** Returns the body of `/status`: the node's status and its copy of the cluster map. */
 function statusBody(node: NodeApi): Record<string, unknown> {
   const model = node.inspect();
-  const { clusterId, version, nodes, metaReplicas, shards, membership } = node.map;
+  const { clusterId, version, nodes, metaReplicas, shards, slotlessShards, coordinator, settings, membership } =
+    node.map;
   return {
     ...toNodeStatus(model),
     keys: model.keysLed,
@@ -131,6 +132,9 @@ function statusBody(node: NodeApi): Record<string, unknown> {
       nodes: [...nodes.values()],
       metaReplicas,
       shards: shards.map((shard) => ({ ...shard, leader: node.leaderOf(shard.group) })),
+      slotlessShards: slotlessShards?.map((shard) => ({ ...shard, leader: node.leaderOf(shard.group) })),
+      coordinator,
+      settings,
       // The rest of the membership is omitted: join tokens are secret, and the lists of former members are long.
       membership: membership && { copies: membership.copies, leaving: membership.leaving },
     },

@@ -8,7 +8,7 @@ const { gauge, counter } = metricsUnder(heading);
 
 /** Returns the `shard` label, which names a group as `sherd status` does. */
 const shard = (replica: ReplicaState): { shard: string } => ({
-  shard: replica.group === 0 ? "meta" : String(replica.group),
+  shard: replica.group === 0 ? "meta" : replica.isCoordinator ? "coordinator" : String(replica.group),
 });
 
 const roleNames: readonly (readonly [keyof typeof Role, number])[] = Object.entries(Role) as [

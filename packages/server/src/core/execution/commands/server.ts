@@ -104,9 +104,11 @@ export const serverCommands: readonly CommandSpec[] = defineCommands("server", [
       {
         name: "config|set",
         syntax: "CONFIG SET parameter value [parameter value ...]",
-        summary: "Changes settings atomically on this node. The changes last until the node stops.",
+        summary:
+          "Changes settings atomically. Those of the cluster are permanent; the others last until this node stops.",
         since: "2.0.0",
         arity: -4,
+        waits: true,
         flags: ["admin", "noscript", "loading", "stale"],
         tips: [ALL_NODES, ALL_SUCCEEDED],
       },

@@ -91,6 +91,7 @@ export type { KeyWatch } from "./key-watch.ts";
 export { KeylessStateMachine } from "./keyless-state-machine.ts";
 export { KeyspaceStatistics } from "./keyspace-statistics.ts";
 export { decodeLevel, encodeLevel, LevelState } from "./level-state.ts";
+export { newShardRows } from "./new-shard.ts";
 export { isKeyRead, Opcode } from "./opcodes.ts";
 export { decodeReply, encodeReply } from "./reply.ts";
 export { COMMAND_LIMITS, type CommandLimits } from "./row-context.ts";

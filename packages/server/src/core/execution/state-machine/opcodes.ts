@@ -53,6 +53,8 @@ const OtherOpcode = {
   users: 0xff05,
   /** Replaces the cluster's membership if it still has the expected version. It needs level 2. */
   members: 0xff0a,
+  /** Adds a shard or changes settings if the map still has the expected version. It needs level 3. */
+  editMap: 0xff38,
 
   // Reads, which never appear in an entry.
   /** Asks the leader how far its followers have replicated the log. */

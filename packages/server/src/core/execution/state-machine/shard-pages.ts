@@ -20,7 +20,7 @@ import { RecentPages } from "./recent-pages.ts";
 /** The system row with the id counter, the hash seeds and the bounds of the garbage collection queues. */
 const ROW = "values";
 /** The system row with the first value id that was given out at level 3. */
-const EXCLUSIVE_IDS_ROW = "exclusive-ids";
+export const EXCLUSIVE_IDS_ROW = "exclusive-ids";
 /** An item of a garbage collection queue is named by its number. The name of a page has 10 bytes. */
 const ITEM_NAME_BYTES = 8;
 /** One garbage collection step reads at most this many pages. */

@@ -1,7 +1,7 @@
-import { DATABASES, type DurationHistogram, type GroupId, META_GROUP, type NodeId } from "../../base/index.ts";
+import { DATABASES, type DurationHistogram, type GroupId, LEVEL_3, META_GROUP, type NodeId } from "../../base/index.ts";
 import { ShardStateMachine } from "../../execution/state-machine/index.ts";
 import type { RaftCore } from "../../raft/index.ts";
-import type { NodeInfo } from "../../replication/cluster/index.ts";
+import { allShardsOf, coordinatorOf, type NodeInfo } from "../../replication/cluster/index.ts";
 import { databasesOf, type LeaderHints } from "../../replication/leadership/index.ts";
 import type { DatabaseHint } from "../../replication/messages/index.ts";
 import type { Replica } from "../../replication/replica/index.ts";
@@ -81,6 +81,10 @@ export class StatusCollector {
       peers: peers.map(({ id, name }) => ({ node: id, name, up: hints.isUp(id) })),
       replicas: Array.from(replicas.values(), (replica) => this.#replicaState(replica)),
       leaderlessGroups: this.#leaderlessGroups(),
+      awaitsCoordinator:
+        coordinatorOf(map.current) === undefined &&
+        upgrade.areAllCreatedAt(LEVEL_3) &&
+        upgrade.obstacleTo(LEVEL_3) === undefined,
       disk: { full: hints.eligibility.diskFull, freeBytes: this.diskFreeBytes },
       clock: { offsetMs: hints.clock.offsetMs, isSkewed: hints.clock.isSkewed },
       iterations: this.#deps.loop.iterations,
@@ -104,6 +108,7 @@ export class StatusCollector {
     const { group, stateMachine } = replica;
     return {
       group,
+      isCoordinator: group === coordinatorOf(this.#deps.map.current),
       replica: replica.id,
       role: replica.role,
       term: replica.term,
@@ -125,7 +130,7 @@ export class StatusCollector {
 
   #leaderlessGroups(): GroupId[] {
     const { map, replicas, hints } = this.#deps;
-    const groups = map.current.shards.map(({ group }) => group);
+    const groups = allShardsOf(map.current).map(({ group }) => group);
     if (replicas.has(META_GROUP)) groups.push(META_GROUP);
     return groups.filter((group) => {
       const leader = hints.leaderOf(group);
@@ -134,7 +139,8 @@ export class StatusCollector {
   }
 
   #shardsLed(): Replica[] {
-    return [...this.#deps.replicas.values()].filter(({ group, leads }) => leads && group !== META_GROUP);
+    const { map, replicas } = this.#deps;
+    return map.current.shards.flatMap(({ group }) => replicas.get(group) ?? []).filter(({ leads }) => leads);
   }
 
   #keysByDatabase(scope: "led" | "cluster"): KeyCounts[] {

@@ -38,6 +38,8 @@ export interface NodeObservations {
   readonly replicas: readonly ReplicaState[];
   /** The groups whose leader is unknown or unreachable. Includes the meta group only if it has a replica here. */
   readonly leaderlessGroups: readonly GroupId[];
+  /** True in a new cluster until the map has the coordinator's shard, which is added without an operator. */
+  readonly awaitsCoordinator: boolean;
   /** `freeBytes` is undefined until the disk has been checked for the first time. */
   readonly disk: { readonly full: boolean; readonly freeBytes: number | undefined };
   /** `offsetMs` is this host's wall clock minus the median of the cluster's clocks. */
@@ -95,6 +97,7 @@ export interface GroupStatus {
 }
 
 export interface ReplicaState extends GroupStatus {
+  readonly isCoordinator: boolean;
   /** True if the replica is still a learner, or has not caught up with its leader. */
   readonly isCatchingUp: boolean;
   readonly leaderChanges: number;
@@ -122,6 +125,7 @@ export interface Problem {
     | "not-met"
     | "map-unknown"
     | "no-leader"
+    | "no-coordinator"
     | "replica-stopped"
     | "replica-damaged"
     | "catching-up"

@@ -21,6 +21,7 @@ const MAP: ClusterMap = {
 };
 
 const follower = (shard: number, changes: Partial<ReplicaState> = {}): ReplicaState => ({
+  isCoordinator: false,
   group: groupId(shard),
   replica: replicaId(10 * shard),
   role: Role.follower,

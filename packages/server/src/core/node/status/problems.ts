@@ -1,5 +1,5 @@
 import { type GroupId, LEVEL_1, META_GROUP } from "../../base/index.ts";
-import { membersOf, placementsOf } from "../../replication/cluster/index.ts";
+import { type ClusterMap, coordinatorOf, membersOf, placementsOf } from "../../replication/cluster/index.ts";
 import type { NodeObservations, Problem, ReplicaState } from "./model.ts";
 
 const MIB = 1024 * 1024;
@@ -34,14 +34,17 @@ export function findProblems(node: NodeObservations): Problem[] {
     );
   }
   if (node.leaderlessGroups.length > 0) {
-    add("no-leader", true, `no leader can be reached for ${describeGroups(node.leaderlessGroups)}`);
+    add("no-leader", true, `no leader can be reached for ${describeGroups(node.map, node.leaderlessGroups)}`);
+  }
+  if (node.awaitsCoordinator && !problems.some(({ unready }) => unready)) {
+    add("no-coordinator", true, "the new cluster is still creating its coordinator");
   }
   for (const replica of node.replicas) {
     const { group, stopped, damaged } = replica;
     if (stopped !== undefined) {
-      add("replica-stopped", true, `the replica of ${describeGroups([group])} has stopped: ${stopped}`);
+      add("replica-stopped", true, `the replica of ${describeGroups(node.map, [group])} has stopped: ${stopped}`);
     } else if (damaged !== undefined) {
-      const what = `the replica of ${describeGroups([group])} is corrupt, so it votes but serves no requests`;
+      const what = `the replica of ${describeGroups(node.map, [group])} is corrupt, so it votes but serves no requests`;
       add("replica-damaged", false, `${what}; it ${rebuildOutlook(node, replica)}: ${damaged}`);
     }
   }
@@ -68,11 +71,13 @@ function lagProblems(node: NodeObservations): Problem[] {
     ...running.filter(({ isCatchingUp }) => isCatchingUp).map(({ group }) => group),
   ];
   if (catchingUp.length > 0) {
-    return [{ kind: "catching-up", unready: true, text: `catching up in ${describeGroups(catchingUp)}${lag}` }];
+    return [
+      { kind: "catching-up", unready: true, text: `catching up in ${describeGroups(node.map, catchingUp)}${lag}` },
+    ];
   }
   const lagging = running.filter(({ behind }) => behind > 0).map(({ group }) => group);
   if (lagging.length === 0) return [];
-  return [{ kind: "behind", unready: false, text: `behind in ${describeGroups(lagging)}${lag}` }];
+  return [{ kind: "behind", unready: false, text: `behind in ${describeGroups(node.map, lagging)}${lag}` }];
 }
 
 /**
@@ -113,9 +118,13 @@ function listed(names: readonly string[]): string {
   return more > 0 ? `${names.slice(0, NAMED_MAX).join(", ")} and ${more} more` : names.join(", ");
 }
 
-/** Returns a phrase such as `shards 1, 2 and the cluster map`. Users do not know the meta group as a shard. */
-function describeGroups(groups: readonly GroupId[]): string {
-  const numbers = groups.filter((group) => group !== META_GROUP).map(String);
-  const parts = numbers.length === 0 ? [] : [`${numbers.length === 1 ? "shard" : "shards"} ${listed(numbers)}`];
-  return (numbers.length < groups.length ? [...parts, "the cluster map"] : parts).join(" and ");
+/** Returns a phrase such as `shards 1, 2 and the cluster map`. Users do not know the other groups as shards. */
+function describeGroups(map: ClusterMap, groups: readonly GroupId[]): string {
+  const coordinator = coordinatorOf(map);
+  const numbers = groups.filter((group) => group !== META_GROUP && group !== coordinator).map(String);
+  return [
+    ...(numbers.length === 0 ? [] : [`${numbers.length === 1 ? "shard" : "shards"} ${listed(numbers)}`]),
+    ...(groups.some((group) => group === coordinator) ? ["the coordinator"] : []),
+    ...(groups.includes(META_GROUP) ? ["the cluster map"] : []),
+  ].join(" and ");
 }

@@ -18,6 +18,7 @@ export function idleStatusModel(id: NodeId, map: ClusterMap): StatusModel {
     peers: [],
     replicas: [],
     leaderlessGroups: [],
+    awaitsCoordinator: false,
     disk: { full: false, freeBytes: undefined },
     clock: { offsetMs: 0, isSkewed: false },
     iterations: new DurationHistogram(),

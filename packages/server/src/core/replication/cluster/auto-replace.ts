@@ -1,5 +1,6 @@
 import type { NodeId, ReplicaId } from "../../base/index.ts";
 import type { MembershipDraft } from "./draft.ts";
+import { placementsOf } from "./membership.ts";
 import type { ClusterMap, LeavingNode } from "./types.ts";
 
 /** The observations used to decide whether a node is dead. */
@@ -49,8 +50,8 @@ export function replaceDeadNode(draft: MembershipDraft, { active, isUp, awayMs }
   if (gone !== undefined) draft.leave(gone, { why: "replaced", elsewhere: true });
 }
 
-function replicasOn({ metaReplicas, shards }: ClusterMap, node: NodeId): ReplicaId[] {
-  return [metaReplicas, ...shards.map(({ replicas }) => replicas)].flatMap((replicas) =>
+function replicasOn(map: ClusterMap, node: NodeId): ReplicaId[] {
+  return placementsOf(map).flatMap(({ replicas }) =>
     replicas.filter((replica) => replica.node === node).map(({ replica }) => replica),
   );
 }

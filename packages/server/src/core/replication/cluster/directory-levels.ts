@@ -8,6 +8,8 @@ export interface LevelMarks {
   readonly least: Level;
   /** Nodes that were declared dead when `least` was raised. The upgrade does not wait for them. */
   readonly without: readonly NodeId[];
+  /** The newest level of the version that created the directory. Versions before level 3 did not record it. */
+  readonly created?: Level | undefined;
 }
 
 /** The format levels that nodes periodically report to each other. */
@@ -23,7 +25,7 @@ export const FIRST_MARKS: LevelMarks = { marked: LEVEL_1, least: LEVEL_1, withou
 /**
  * The marks of a new directory. Other nodes of its cluster may run release 0.1.0, so peers of any level are accepted.
  */
-export const NEW_MARKS: LevelMarks = { ...FIRST_MARKS, marked: LEVEL_NEWEST };
+export const NEW_MARKS: LevelMarks = { ...FIRST_MARKS, marked: LEVEL_NEWEST, created: LEVEL_NEWEST };
 
 /**
  * The format levels of this node's data directory. They never decrease, and a change is durable before it becomes
@@ -58,7 +60,7 @@ export class DirectoryLevels {
     const known = least === now.least ? now.without : [];
     const dead = new Set([...known, ...without]);
     if (least === now.least && dead.size === known.length) return;
-    const next = { marked: Math.max(now.marked, least), least, without: [...dead] };
+    const next = { ...now, marked: Math.max(now.marked, least), least, without: [...dead] };
     this.#save(next);
     this.#marks = next;
   }

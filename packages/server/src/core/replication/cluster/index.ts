@@ -6,6 +6,7 @@
  * - A map is immutable. Every change is an entry of the meta group and produces a map with a higher version.
  * - A change of users is a compare-and-set on the user list's version, so concurrent changes cannot lose an update.
  * - So is a membership change. A replica leaves the map only when no Raft configuration of its group includes it.
+ * - A new shard or setting is a compare-and-set on the map's version. Group ids and replica ids are never reused.
  * - Of two address announcements by one node, the one with the higher boot counter wins, in either order.
  *
  * It does not: place the initial replicas (the bootstrap plan does), execute the controller's steps (`node/` does), or
@@ -32,6 +33,7 @@ export {
   wipedNodesMax,
 } from "./join.ts";
 export { announceNode, changeUsers, decodeMap, emptyMap, encodeMap, usersVersion } from "./map.ts";
+export { decodeMapEdit, EDIT_MAP, editMap, encodeMapEdit, type MapEdit, placeNewShard } from "./map-edit.ts";
 export {
   allShardsOf,
   changeMembers,
@@ -61,5 +63,6 @@ export {
   undrainNode,
 } from "./operators.ts";
 export { SavedMap } from "./saved-map.ts";
+export { type ClusterSettings, clusterSettingsOf, NEW_CLUSTER_SETTINGS } from "./settings.ts";
 export * from "./types.ts";
 export { decodeUsersChange, encodeUsersChange, isUserList, type UsersChange, usersProblem } from "./users.ts";

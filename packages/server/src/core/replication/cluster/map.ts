@@ -1,5 +1,6 @@
 import { type ClusterId, isHexId, nodeId, SherdError, utf8, utf8Bytes } from "../../base/index.ts";
 import { cancelReplacement, isMembership } from "./membership.ts";
+import { areSettings } from "./settings.ts";
 import type { ClusterMap, NodeInfo } from "./types.ts";
 import { isUserList, type UsersChange } from "./users.ts";
 
@@ -10,6 +11,8 @@ const FORMAT = 1;
 const FORMAT_WITH_USERS = 2;
 /** The format of a map whose membership has changed, with or without users. Requires format level 2. */
 const FORMAT_WITH_MEMBERS = 3;
+/** The format of a map with slotless shards or settings, with or without the other parts. Requires format level 3. */
+const FORMAT_EDITED = 4;
 
 export function emptyMap(clusterId: ClusterId): ClusterMap {
   return { clusterId, version: 0, nodes: new Map(), metaReplicas: [], shards: [] };
@@ -27,11 +30,15 @@ export function encodeMap(map: ClusterMap): Uint8Array {
       shards: map.shards,
       users: map.users,
       membership: map.membership,
+      slotlessShards: map.slotlessShards,
+      coordinator: map.coordinator,
+      settings: map.settings,
     }),
   );
 }
 
-function formatOf({ users, membership }: Pick<ClusterMap, "users" | "membership">): number {
+function formatOf({ users, membership, slotlessShards, settings }: Omit<ClusterMap, "nodes">): number {
+  if (slotlessShards !== undefined || settings !== undefined) return FORMAT_EDITED;
   if (membership !== undefined) return FORMAT_WITH_MEMBERS;
   return users === undefined ? FORMAT : FORMAT_WITH_USERS;
 }
@@ -46,7 +53,7 @@ export function decodeMap(bytes: Uint8Array, where: string): ClusterMap {
   } catch (error) {
     throw new SherdError("SHERD_DATA_FORMAT", `The cluster map in ${where} is not JSON.`, { cause: error });
   }
-  const { format, users, membership } = plain;
+  const { format, users, membership, slotlessShards, coordinator, settings } = plain;
   if (!isHexId(plain.clusterId) || format !== formatOf(plain)) {
     throw new SherdError("SHERD_DATA_FORMAT", `The cluster map in ${where} has format ${format}.`);
   }
@@ -56,6 +63,9 @@ export function decodeMap(bytes: Uint8Array, where: string): ClusterMap {
   if (membership !== undefined && !isMembership(membership)) {
     throw new SherdError("SHERD_DATA_FORMAT", `The cluster map in ${where} has members that cannot be read.`);
   }
+  if (settings !== undefined && !areSettings(settings)) {
+    throw new SherdError("SHERD_DATA_FORMAT", `The cluster map in ${where} has settings that cannot be read.`);
+  }
   return {
     clusterId: plain.clusterId,
     version: plain.version,
@@ -64,6 +74,7 @@ export function decodeMap(bytes: Uint8Array, where: string): ClusterMap {
     shards: plain.shards,
     users,
     membership,
+    ...(format === FORMAT_EDITED && { slotlessShards, coordinator, settings }),
   };
 }
 

@@ -45,14 +45,14 @@ export interface MembersChange {
   readonly membership: Omit<Membership, "version">;
 }
 
-/** Returns the map's membership. If the membership was never changed, derives it from the initial placement. */
+/** Returns the map's membership. If the membership was never changed, derives it from the placement. */
 export function membershipOf(map: ClusterMap): Membership {
   if (map.membership !== undefined) return map.membership;
   let last = 0;
   for (const { replicas } of placementsOf(map)) for (const { replica } of replicas) last = Math.max(last, replica);
   const copies = Math.max(1, ...map.shards.map(({ replicas }) => replicas.length));
   return {
-    version: 0,
+    version: Math.max(0, ...allShardsOf(map).map(({ creation }) => creation?.version ?? 0)),
     firstId: map.clusterId,
     copies,
     nextReplica: last + 1,
@@ -116,13 +116,18 @@ export function changeMembers(map: ClusterMap, change: MembersChange, version: n
     // Keep the known addresses: the node may have announced new ones since the change was built.
     return [node.id, known === undefined ? node : { ...known, name: node.name }];
   });
+  const placed = (shard: ShardInfo): ShardInfo => ({
+    ...shard,
+    replicas: replicasOf.get(shard.group) ?? shard.replicas,
+  });
   return {
     ...map,
     clusterId: change.clusterId ?? map.clusterId,
     version,
     nodes: new Map(nodes),
     metaReplicas: replicasOf.get(META_GROUP) ?? map.metaReplicas,
-    shards: map.shards.map((shard) => ({ ...shard, replicas: replicasOf.get(shard.group) ?? shard.replicas })),
+    shards: map.shards.map(placed),
+    ...(map.slotlessShards !== undefined && { slotlessShards: map.slotlessShards.map(placed) }),
     membership: { ...change.membership, version },
   };
 }

@@ -14,6 +14,7 @@ import type { Entry } from "../../raft/index.ts";
 import type { Keyspace } from "../../storage/store/index.ts";
 import { decodeAnnouncement } from "./announcement.ts";
 import { announceNode, changeUsers, decodeMap, encodeMap, usersVersion } from "./map.ts";
+import { decodeMapEdit, editMap, type MapEdit } from "./map-edit.ts";
 import { changeMembers, decodeMembersChange, type MembersChange, membershipOf } from "./membership.ts";
 import type { ClusterMap, NodeInfo } from "./types.ts";
 import { decodeUsersChange, type UsersChange } from "./users.ts";
@@ -21,7 +22,7 @@ import { decodeUsersChange, type UsersChange } from "./users.ts";
 const MAP_ROW = "map";
 
 /**
- * The error kind for a change of users or membership that was based on an outdated version. The error text is the
+ * The error kind for a change of the map that was based on an outdated version. The error text is the
  * current version.
  */
 export const MAP_CONFLICT = "CONFLICT";
@@ -78,6 +79,10 @@ export class MetaStateMachine extends KeylessStateMachine {
         const changed = changeMembers(map, parseMembers(args[0]), entry.index);
         reply = membersReply(map, changed);
         map = changed;
+      } else if (opcode === Opcode.editMap) {
+        const changed = editMap(map, parseEdit(args[0]), entry.index);
+        reply = editReply(map, changed);
+        map = changed;
       } else if (opcode === Opcode.level) this.#level.raise(decodeLevel(args[0], `Meta group, index ${entry.index}`));
       else if (opcode !== Opcode.time) {
         throw new SherdError("SHERD_ENTRY_UNREADABLE", `Meta group, index ${entry.index}: unknown command ${opcode}.`);
@@ -121,6 +126,18 @@ function parseMembers(bytes: Uint8Array | undefined): MembersChange {
   const change = bytes === undefined ? undefined : decodeMembersChange(bytes);
   if (change === undefined) throw new SherdError("SHERD_ENTRY_UNREADABLE", "A change of members names none.");
   return change;
+}
+
+function parseEdit(bytes: Uint8Array | undefined): MapEdit {
+  const edit = bytes === undefined ? undefined : decodeMapEdit(bytes);
+  if (edit === undefined) throw new SherdError("SHERD_ENTRY_UNREADABLE", "An edit of the cluster map cannot be read.");
+  return edit;
+}
+
+/** Replies with the new map version, or with a conflict error that holds the current version. */
+function editReply(before: ClusterMap, after: ClusterMap): Reply {
+  if (after === before) return { type: "error", kind: MAP_CONFLICT, text: String(before.version) };
+  return { type: "integer", value: after.version };
 }
 
 /** Replies with the new membership version, or with a conflict error that holds the current version. */

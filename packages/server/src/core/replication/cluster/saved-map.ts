@@ -6,8 +6,8 @@ const FILE = "map";
 
 /**
  * Stores the latest known cluster map in the data directory. Without it, a node that has no replica of the meta group
- * would restart from the bootstrap plan and not know of replicas added later. Until the membership changes, the plan is
- * sufficient and nothing is stored.
+ * would restart from the bootstrap plan and not know of replicas added later. Until the membership changes or a shard
+ * is added, the plan is sufficient and nothing is stored.
  */
 export class SavedMap {
   readonly #disk: Pick<Disk, "readFile" | "writeFile">;
@@ -30,7 +30,8 @@ export class SavedMap {
 
   /** Saves the map durably. Call before creating or deleting any replica because of this map. */
   onMap(map: ClusterMap): void {
-    if (map.membership === undefined || map.version <= (this.#saved?.version ?? 0)) return;
+    if (map.membership === undefined && map.slotlessShards === undefined) return;
+    if (map.version <= (this.#saved?.version ?? 0)) return;
     this.#disk.writeFile(FILE, encodeMap(map));
     this.#saved = map;
   }

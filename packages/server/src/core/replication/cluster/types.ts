@@ -1,4 +1,5 @@
 import type { BootCounter, ClusterId, DirectoryId, GroupId, Level, NodeId, ReplicaId } from "../../base/index.ts";
+import type { ClusterSettings } from "./settings.ts";
 
 /** The addresses of a node. `host` is the host name or IP address that clients should use. */
 export interface NodeAddresses {
@@ -99,7 +100,7 @@ export interface JoinToken {
 export interface Membership {
   /** The cluster id at bootstrap. The first membership change assigns a new id. */
   readonly firstId: ClusterId;
-  /** Index of the meta group entry that made the last change, or 0 if nothing has changed since bootstrap. */
+  /** Index of the meta group entry that made the last change or added a shard, or 0 if there was none. */
   readonly version: number;
   /** The replication factor: replicas per shard, provided that there are enough nodes. */
   readonly copies: number;
@@ -128,6 +129,8 @@ export interface ClusterMap {
   readonly slotlessShards?: readonly ShardInfo[] | undefined;
   /** The slotless shard whose leader coordinates requests over several shards. */
   readonly coordinator?: GroupId | undefined;
+  /** The settings that differ from their defaults, or were set explicitly. Read them with `clusterSettingsOf`. */
+  readonly settings?: Partial<ClusterSettings> | undefined;
   /** Stays the same object until the users change. Undefined if no user was ever configured. */
   readonly users?: UserList | undefined;
   /** Undefined until the first membership change. */

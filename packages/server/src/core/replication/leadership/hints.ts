@@ -3,6 +3,7 @@ import {
   type GroupId,
   type Index,
   LEVEL_1,
+  type Level,
   NO_REPLICA,
   type NodeId,
   type Term,
@@ -63,7 +64,7 @@ export interface LeaderHintsDependencies {
  * The hints that nodes exchange outside Raft:
  * - each group's leader, for nodes that do not host the group
  * - the match index of the group's slowest member, so that followers also keep the entries that it lacks
- * - the leader's last log index
+ * - the leader's last log index, and its group's format level
  * - the node's map version, clock and format levels, and whether it is eligible to lead
  *
  * Any hint may be lost or delayed, so correctness never depends on one.
@@ -73,6 +74,7 @@ export class LeaderHints {
   /** Called when a hint names the leader of a group that has no serving replica on this node. */
   readonly #leaderFound: (group: GroupId) => void;
   readonly #leaders: Map<GroupId, LeaderHint> = new Map();
+  readonly #levels: Map<GroupId, Level> = new Map();
   readonly #draining: Set<NodeId> = new Set();
   readonly #abstains: Map<NodeId, readonly GroupId[]> = new Map();
   readonly clock: ClockSkewMonitor = new ClockSkewMonitor();
@@ -100,6 +102,11 @@ export class LeaderHints {
     if (replica === undefined || !replica.serves) return this.#leaders.get(group);
     const node = replica.leader === NO_REPLICA ? undefined : nodeOf(this.#at.map.current, group, replica.leader);
     return node === undefined ? undefined : { node, term: replica.term, keys: replica.stateMachine.keyspace.keys };
+  }
+
+  /** The highest format level that another node has reported for the group. */
+  reportedLevelOf(group: GroupId): Level {
+    return this.#levels.get(group) ?? LEVEL_1;
   }
 
   /** Returns the node that leads the group, if it is known and reachable. */
@@ -166,8 +173,9 @@ export class LeaderHints {
       replica.heldByAll = this.#heldByAll(replica);
       replica.release();
       const { group, term, id, heldByAll } = replica;
-      const { keys } = replica.stateMachine.keyspace;
-      groups.push({ group, term, leader: id, heldByAll, keys, last: log.last(group), databases: databasesOf(replica) });
+      const { keyspace, level } = replica.stateMachine;
+      const databases = databasesOf(replica);
+      groups.push({ group, term, leader: id, heldByAll, keys: keyspace.keys, last: log.last(group), databases, level });
     }
     const map = this.#at.map.current;
     const draining = this.eligibility.isIneligible;
@@ -202,6 +210,8 @@ export class LeaderHints {
 
   #receive(from: NodeId, hint: GroupHint, nowMs: number): void {
     const replica = this.#at.replicas.get(hint.group);
+    if (hint.level !== undefined && hint.level > this.reportedLevelOf(hint.group))
+      this.#levels.set(hint.group, hint.level);
     // A replica that does not serve cannot report its group's leader, so routing needs the hint stored below.
     if (replica !== undefined && replica.stopped === undefined) {
       // The first hint may arrive before the replica knows its leader.

@@ -7,6 +7,7 @@ import {
   groupId,
   type Index,
   isHexId,
+  type Level,
   type NodeId,
   nodeId,
   type ReplicaId,
@@ -113,6 +114,8 @@ export interface GroupHint {
   readonly last: Index | undefined;
   /** The databases that have keys. Undefined if the sender's version does not report them. */
   readonly databases?: readonly DatabaseHint[];
+  /** The group's format level. Undefined if the sender's version does not report it. */
+  readonly level?: Level;
 }
 
 export interface Hints {
@@ -344,6 +347,8 @@ export function encodeHints(hints: Hints): Uint8Array {
   if (levels === undefined) return out.view();
   encodeLevels(out, levels);
   for (const { databases } of hints.groups) if (databases !== undefined) encodeDatabaseHints(out, databases);
+  for (const { level } of hints.groups) if (level !== undefined) out.u16(level);
+  if (levels.created !== undefined) out.u16(levels.created);
   return out.view();
 }
 
@@ -401,7 +406,9 @@ export function decodeHints(input: ByteReader): Hints {
   for (let left = input.u32(); left > 0; left -= 1) abstains.push(groupId(input.u32()));
   const levels = input.remaining === 0 ? undefined : decodeLevels(input);
   if (input.remaining > 0) for (const hint of groups) hint.databases = decodeDatabaseHints(input);
-  return { mapVersion, draining, groups, wallMs, abstains, ...(levels && { levels }) };
+  if (input.remaining > 0) for (const hint of groups) hint.level = input.u16();
+  const created = input.remaining > 0 && { created: input.u16() };
+  return { mapVersion, draining, groups, wallMs, abstains, ...(levels && { levels: { ...levels, ...created } }) };
 }
 
 export function encodeMapRequest(): Uint8Array {

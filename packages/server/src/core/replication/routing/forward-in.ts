@@ -32,7 +32,13 @@ import {
   REFUSE,
   USERS,
 } from "../../execution/state-machine/index.ts";
-import { decodeAnnouncement, decodeMembersChange, decodeUsersChange } from "../cluster/index.ts";
+import {
+  decodeAnnouncement,
+  decodeMapEdit,
+  decodeMembersChange,
+  decodeUsersChange,
+  EDIT_MAP,
+} from "../cluster/index.ts";
 import type { Forward, ForwardReply } from "../messages/index.ts";
 import type { Request } from "../replica/index.ts";
 
@@ -59,6 +65,7 @@ export function validateForward(
     if (opcode === ANNOUNCE.opcode) return known && decodeAnnouncement(argument) !== undefined ? ANNOUNCE : NO_NODE;
     if (opcode === USERS.opcode) return known && decodeUsersChange(argument) !== undefined ? USERS : NO_USERS;
     if (opcode === MEMBERS.opcode) return known && decodeMembersChange(argument) !== undefined ? MEMBERS : NO_MEMBERS;
+    if (opcode === EDIT_MAP.opcode && known && decodeMapEdit(argument) !== undefined) return EDIT_MAP;
     if (opcode === MAP_VERSION.opcode && args.length === 0) return MAP_VERSION;
     return unknown(opcode);
   }

@@ -67,6 +67,11 @@ export class Upgrade {
     return marks.least >= newest ? newest : undefined;
   }
 
+  /** True if this node's directory and those of all nodes that have reported were created at this level or later. */
+  areAllCreatedAt(level: Level): boolean {
+    return [this.#directory.marks, ...this.#said.values()].every((marks) => (marks?.created ?? LEVEL_1) >= level);
+  }
+
   heard(from: NodeId, levels: NodeLevels | undefined): void {
     this.#said.set(from, levels);
     if (levels !== undefined) this.#directory.raise(levels.least, levels.without);

@@ -1,5 +1,15 @@
 import { Glob, latin1, utf8 } from "../../base/index.ts";
-import { bulkText, err, type NodeHandlers, OK, type Reply, SYNTAX_ERROR } from "../../execution/commands/index.ts";
+import {
+  AsyncReply,
+  bulkText,
+  err,
+  type NodeHandlers,
+  OK,
+  type Reply,
+  SYNTAX_ERROR,
+} from "../../execution/commands/index.ts";
+import { clusterSettingsOf } from "../../replication/cluster/index.ts";
+import { formatClusterSettings } from "./settings/index.ts";
 import type { AdminSources, Caller } from "./sources.ts";
 
 /** Patterns and names are truncated to this length. No useful pattern for a setting's name is longer. */
@@ -10,7 +20,12 @@ export const namePattern = (pattern: Uint8Array): Glob =>
 
 function get(args: readonly Uint8Array[], { redirect }: Caller, { settings, node }: AdminSources): Reply {
   const patterns = args.map(namePattern);
-  const found = settings.matching(patterns).map(([name, value]) => [bulkText(name), bulkText(value)] as const);
+  const ofCluster = formatClusterSettings(clusterSettingsOf(node.map)).filter(([name]) =>
+    patterns.some((pattern) => pattern.matches(name)),
+  );
+  const found = [...settings.matching(patterns), ...ofCluster]
+    .sort(([left], [right]) => (left < right ? -1 : 1))
+    .map(([name, value]) => [bulkText(name), bulkText(value)] as const);
   const addresses = node.map.nodes.get(node.id)?.addresses;
   // Report the port that this client is connected to.
   const port = redirect ? addresses?.clusterPort : addresses?.respPort;
@@ -20,16 +35,23 @@ function get(args: readonly Uint8Array[], { redirect }: Caller, { settings, node
   return { type: "map", entries: found };
 }
 
-function set(args: readonly Uint8Array[], { settings, slow }: AdminSources): Reply {
+function set(args: readonly Uint8Array[], { settings, slow, node }: AdminSources): Reply | AsyncReply {
   if (args.length % 2 === 1) return SYNTAX_ERROR;
   const pairs: [string, string][] = [];
   for (let at = 0; at < args.length; at += 2) {
     pairs.push([utf8(args[at] as Uint8Array).slice(0, PATTERN_LENGTH_MAX), utf8(args[at + 1] as Uint8Array)]);
   }
-  const problem = settings.set(pairs);
-  if (problem !== undefined) return err(problem);
-  slow.log.trim(settings.slowlogLength);
-  return OK;
+  const change = settings.prepare(pairs);
+  if (typeof change === "string") return err(change);
+  const applyLocally = (): Reply => {
+    for (const apply of change.local) apply();
+    slow.log.trim(settings.slowlogLength);
+    return OK;
+  };
+  if (change.cluster === undefined) return applyLocally();
+  const later = new AsyncReply();
+  node.changeSettings(change.cluster, (reply) => later.complete(reply === OK ? applyLocally() : reply));
+  return later;
 }
 
 export const configHandlers = (sources: AdminSources): NodeHandlers<Caller> => ({

@@ -2,9 +2,11 @@
  * settings: the settings of CONFIG GET and CONFIG SET.
  *
  * Invariants
- * - CONFIG SET applies all of its values or none. They apply to this node only, until it stops.
+ * - CONFIG SET applies all of its values or none. The settings of the cluster are stored in the cluster map. All
+ *   others apply to this node only, until it stops.
  * - A setting that has no effect in sherd is either stored or rejected with a reason. It is never silently dropped.
  *
  * It does not: handle the settings that a node is started with (`daemon/settings` does).
  */
+export { formatClusterSettings } from "./cluster-settings.ts";
 export { CONNECTIONS_MAX, Settings } from "./settings.ts";

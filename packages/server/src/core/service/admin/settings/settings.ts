@@ -1,5 +1,7 @@
 import { type Glob } from "../../../base/index.ts";
+import type { ClusterSettings } from "../../../replication/cluster/index.ts";
 import { SLOWLOG_LENGTH_MAX } from "../../statistics/index.ts";
+import { parseClusterSetting } from "./cluster-settings.ts";
 import { fixedSettings } from "./fixed-settings.ts";
 import { inertSettings } from "./inert-settings.ts";
 import { integerProblem, type Problem, type Setting } from "./setting.ts";
@@ -19,8 +21,16 @@ type NumberField =
   | "slowlogLength"
   | "latencyThresholdMs";
 
+/** The validated values of one CONFIG SET. */
+export interface SettingsChange {
+  /** Each function applies a value on this node. */
+  readonly local: readonly (() => void)[];
+  /** The values that the cluster map must record, if there are any. */
+  readonly cluster: Partial<ClusterSettings> | undefined;
+}
+
 /**
- * The settings of CONFIG GET and CONFIG SET. There are three kinds: settings that take effect immediately, fixed
+ * The node's settings of CONFIG GET and CONFIG SET. There are three kinds: settings that take effect immediately, fixed
  * settings, and Redis settings that are stored but have no effect. Values apply to this node only, until it stops.
  */
 export class Settings {
@@ -56,23 +66,24 @@ export class Settings {
     return found;
   }
 
-  /** Applies all values or none. Returns the error for the first invalid value, or undefined on success. */
-  set(pairs: readonly (readonly [name: string, value: string])[]): Problem | undefined {
-    const changes: (() => void)[] = [];
+  /** Validates the values without changing anything. Returns the error for the first invalid one. */
+  prepare(pairs: readonly (readonly [name: string, value: string])[]): Problem | SettingsChange {
+    const local: (() => void)[] = [];
+    let cluster: Partial<ClusterSettings> | undefined;
     const seen = new Set<string>();
     for (const [given, value] of pairs) {
       const name = given.toLowerCase();
-      const setting = this.#byName.get(name);
-      if (setting === undefined) return `Unknown option or number of arguments for CONFIG SET - '${given}'`;
-      const change = seen.has(name) ? "duplicate parameter" : setting.accept(value);
+      const accepted = this.#byName.get(name)?.accept(value) ?? parseClusterSetting(name, value);
+      if (accepted === undefined) return `Unknown option or number of arguments for CONFIG SET - '${given}'`;
+      const change = seen.has(name) ? "duplicate parameter" : accepted;
       if (typeof change === "string") {
         return `CONFIG SET failed (possibly related to argument '${name}') - ${change}`;
       }
       seen.add(name);
-      changes.push(change);
+      if (typeof change === "function") local.push(change);
+      else cluster = { ...cluster, ...change };
     }
-    for (const change of changes) change();
-    return undefined;
+    return { local, cluster };
   }
 
   #live(): Setting[] {

@@ -309,6 +309,11 @@ export class FakeNode implements NodeApi {
     throw new Error("a fake node has no membership to change");
   }
 
+  changeSettings(settings: NonNullable<ClusterMap["settings"]>, complete: (reply: Reply) => void): void {
+    this.map = { ...this.map, settings: { ...this.map.settings, ...settings } };
+    complete(OK);
+  }
+
   finishUpgrade(without: readonly string[]): string | undefined {
     this.finished.push(without);
     return this.unfinished;

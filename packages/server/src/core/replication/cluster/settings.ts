@@ -1,0 +1,41 @@
+/** The settings that the cluster map replicates, so that all nodes use the same values. */
+export interface ClusterSettings {
+  /** MGET, MSET, DEL, UNLINK, EXISTS and TOUCH are atomic over all shards, instead of within each shard. */
+  readonly atomicMultiKeyCommands: boolean;
+  /** A pipelined command begins only when its connection has nothing in flight at another shard. */
+  readonly orderedPipelines: boolean;
+}
+
+/**
+ * The value of each setting that the map does not contain. A default must keep the behaviour of the releases that did
+ * not have the setting, because upgraded clusters get it.
+ */
+const DEFAULTS: ClusterSettings = { atomicMultiKeyCommands: false, orderedPipelines: false };
+
+/** The settings in which a new cluster differs from an upgraded one. */
+export const NEW_CLUSTER_SETTINGS: Partial<ClusterSettings> = { atomicMultiKeyCommands: true };
+
+const completed = new WeakMap<Partial<ClusterSettings>, ClusterSettings>();
+
+/** Returns the settings in effect. The result is cached, so a caller may ask for every command. */
+export function clusterSettingsOf({
+  settings,
+}: {
+  readonly settings?: Partial<ClusterSettings> | undefined;
+}): ClusterSettings {
+  if (settings === undefined) return DEFAULTS;
+  let all = completed.get(settings);
+  if (all === undefined) {
+    all = { ...DEFAULTS, ...settings };
+    completed.set(settings, all);
+  }
+  return all;
+}
+
+/** True if every field is a known setting with a value of the right type. */
+export function areSettings(plain: unknown): plain is Partial<ClusterSettings> {
+  if (typeof plain !== "object" || plain === null || Array.isArray(plain)) return false;
+  return Object.entries(plain).every(
+    ([name, value]) => Object.hasOwn(DEFAULTS, name) && typeof value === typeof DEFAULTS[name as keyof ClusterSettings],
+  );
+}

@@ -1,0 +1,40 @@
+import type { ClusterSettings } from "../../../replication/cluster/index.ts";
+import type { Problem } from "./setting.ts";
+
+/** How CONFIG GET and CONFIG SET name and write a setting of the cluster. */
+interface Syntax<Value> {
+  readonly name: string;
+  format(value: Value): string;
+  parse(text: string): Problem | { readonly value: Value };
+}
+
+const yesOrNo = (name: string): Syntax<boolean> => ({
+  name,
+  format: (value) => (value ? "yes" : "no"),
+  parse(text) {
+    const word = text.toLowerCase();
+    return word === "yes" || word === "no" ? { value: word === "yes" } : "argument must be 'yes' or 'no'";
+  },
+});
+
+const SYNTAX: { readonly [Field in keyof ClusterSettings]: Syntax<ClusterSettings[Field]> } = {
+  atomicMultiKeyCommands: yesOrNo("atomic-multi-key-commands"),
+  orderedPipelines: yesOrNo("ordered-pipelines"),
+};
+
+const FIELDS = Object.keys(SYNTAX) as (keyof ClusterSettings)[];
+
+/** Returns the name and the value of every setting of the cluster. */
+export const formatClusterSettings = (settings: ClusterSettings): (readonly [name: string, value: string])[] =>
+  FIELDS.map(<Field extends keyof ClusterSettings>(field: Field) => [
+    SYNTAX[field].name,
+    SYNTAX[field].format(settings[field]),
+  ]);
+
+/** Returns undefined if the cluster has no setting of that name, which must be in lower case. */
+export function parseClusterSetting(name: string, text: string): Problem | Partial<ClusterSettings> | undefined {
+  const field = FIELDS.find((one) => SYNTAX[one].name === name);
+  if (field === undefined) return undefined;
+  const parsed = SYNTAX[field].parse(text);
+  return typeof parsed === "string" ? parsed : { [field]: parsed.value };
+}
