@@ -34,8 +34,8 @@ for file in "${LEVELDB_FILES[@]}"; do compile "$scratch/leveldb/$file.cc" "$scra
 for file in "${OUR_FILES[@]}"; do compile "$here/src/$file.cc" "$scratch/our_$file.o"; done
 wait $!
 
-wasm-ld-16 --no-entry --gc-sections --strip-all --stack-first -z stack-size=1048576 --max-memory=$((1 << 30)) \
-  --export=__wasm_call_ctors --export=malloc "${objects[@]}" -L/usr/lib/wasm32-wasi -lc++ -lc++abi -lc -lm \
+wasm-ld-16 --no-entry --gc-sections --strip-all --stack-first -z stack-size=1048576 --max-memory=$(((1 << 32) - (1 << 16))) \
+  --export=__wasm_call_ctors --export=malloc --export=free "${objects[@]}" -L/usr/lib/wasm32-wasi -lc++ -lc++abi -lc -lm \
   /usr/lib/llvm-16/lib/clang/16/lib/wasi/libclang_rt.builtins-wasm32.a -o "$scratch/leveldb.wasm"
 
 if [ "${1:-}" = "--check" ]; then

@@ -1,6 +1,7 @@
 // What the host calls: one database per instance of the module. Answers lie in `out` until the next call. All numbers in
 // them are 32 bits long and little-endian.
 #include <cstring>
+#include <memory>
 
 #include "damage.h"
 #include "db/db_impl.h"
@@ -17,6 +18,8 @@ namespace {
 
 DBImpl* db = nullptr;
 std::string out;
+// The batch that the host is filling.
+std::unique_ptr<WriteBatch> batch;
 
 enum Code { kOk = 0, kDamaged = 1, kFailed = 2 };
 
@@ -62,7 +65,7 @@ EXPORT("outSize") size_t OutSize() { return out.size(); }
 
 // room: the path. out: an error, or what the logs had lost.
 EXPORT("open")
-int Open(size_t path, size_t cache, size_t memtable, size_t table, int files, int bloom_bits, int prefix) {
+int Open(size_t path, size_t cache, size_t memtable, size_t table, int files, size_t table_cache, int bloom_bits, int prefix) {
   Options options;
   options.create_if_missing = true;
   options.paranoid_checks = true;
@@ -74,6 +77,7 @@ int Open(size_t path, size_t cache, size_t memtable, size_t table, int files, in
   options.gets_per_seek = 256;
   options.wide_filters = true;
   options.max_open_files = files;
+  options.table_cache_bytes = table_cache;
   options.prefix_bytes = prefix;
   options.block_cache = NewLRUCache(cache);
   options.filter_policy = NewBloomFilterPolicy(bloom_bits);
@@ -106,15 +110,19 @@ EXPORT("reclaim") int Reclaim(double free_bytes) {
 
 EXPORT("writeWouldWait") int WriteWouldWait(int rotate) { return db->WriteWouldWait(rotate); }
 
-// batch: in LevelDB's own format, in memory that the host got from malloc(). It is freed here.
-EXPORT("write") int Write(char* batch, size_t n, int as_table) {
-  WriteBatch updates;
-  WriteBatchInternal::SetContents(&updates, Slice(batch, n));
-  free(batch);
+// Returns the memory in which the host puts the next batch, in LevelDB's own format.
+EXPORT("newBatch") char* NewBatch(size_t n) {
+  batch = std::make_unique<WriteBatch>();
+  return WriteBatchInternal::ResizeContents(batch.get(), n);
+}
+
+// Writes and frees the batch of newBatch().
+EXPORT("write") int Write(int as_table) {
+  const std::unique_ptr<WriteBatch> updates = std::move(batch);
   WriteOptions options;
   options.sync = !as_table;
   options.as_table = as_table;
-  return CodeOf(db->Write(options, &updates));
+  return CodeOf(db->Write(options, updates.get()));
 }
 
 EXPORT("setCompactionPolicy") void SetCompactionPolicy(int tables, int tables_max, size_t first_level) { db->SetCompactionPolicy(tables, tables_max, first_level); }

@@ -34,7 +34,29 @@ __attribute__((no_builtin)) static inline void CopyForward(char* to, const char*
   Store(to + n - 8, last);
 }
 
+// The end of the memory that malloc() has taken.
+static uint64_t heap_end = 0;
+
 extern "C" {
+
+// The library's sbrk() grows the memory on each call. That is slow, because the host must then replace its buffer. This one grows it
+// by an eighth more than it needs. Pages that malloc() has not taken are never touched, so they cost no physical memory.
+void* sbrk(intptr_t increment) {
+  constexpr uint64_t kPage = 1 << 16;
+  const uint64_t pages = __builtin_wasm_memory_size(0);
+  if (heap_end == 0) heap_end = pages * kPage;
+  void* const failed = reinterpret_cast<void*>(-1);
+  if (increment < 0) return failed;
+  const uint64_t needed = (heap_end + increment + kPage - 1) / kPage;
+  if (needed > pages && __builtin_wasm_memory_grow(0, needed + needed / 8 - pages) == SIZE_MAX &&
+      __builtin_wasm_memory_grow(0, needed - pages) == SIZE_MAX)
+    return failed;
+  heap_end += increment;
+  return reinterpret_cast<void*>(heap_end - increment);
+}
+
+// The most memory that the module has used at any time. WebAssembly cannot give memory back.
+__attribute__((export_name("usedBytes"))) double UsedBytes() { return static_cast<double>(heap_end); }
 
 // printf to files is linked, and never called.
 int __imported_wasi_snapshot_preview1_fd_close(int) { return 8; }

@@ -29,7 +29,6 @@ const DATABASE: DatabaseOptions = {
   memtableBytes: 64 * KIB,
   tableBytes: 1024 * KIB,
   directTableBytesMin: 3 * KIB,
-  otherBytes: 256 * KIB,
 };
 
 /** The production engine, on files of the simulated disk. */

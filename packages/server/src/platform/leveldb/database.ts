@@ -8,6 +8,8 @@ interface Exports {
   readonly memory: WebAssembly.Memory;
   __wasm_call_ctors(): void;
   malloc(bytes: number): number;
+  free(at: number): void;
+  usedBytes(): number;
   reserve(bytes: number): number;
   out(): number;
   outSize(): number;
@@ -17,6 +19,7 @@ interface Exports {
     memtable: number,
     table: number,
     files: number,
+    tableCache: number,
     bloomBits: number,
     prefix: number,
   ): number;
@@ -25,7 +28,8 @@ interface Exports {
   background(): number;
   reclaim(freeBytes: number): number;
   writeWouldWait(rotate: number): number;
-  write(batch: number, bytes: number, asTable: number): number;
+  newBatch(bytes: number): number;
+  write(asTable: number): number;
   setCompactionPolicy(tables: number, tablesMax: number, firstLevelBytes: number): void;
   rotate(): number;
   currentLog(): number;
@@ -47,13 +51,19 @@ export interface DatabaseOptions {
   readonly tableBytes: number;
   /** A batch of this size or more is written directly as a table, without going through the log. */
   readonly directTableBytesMin: number;
+  /** The limits of the table cache: the number of open tables, and the size of their indexes and filters. */
   readonly openTablesMax: number;
+  readonly tableCacheBytes: number;
   /** Bloom filter bits per key. */
   readonly filterBits: number;
   /** Keys that differ within this many leading bytes never share a block. */
   readonly prefixBytes: number;
-  /** Memory besides the cache and memtables: for batches, and the indexes and filters of open tables. Grows if need be. */
-  readonly otherBytes: number;
+}
+
+/** A piece of a batch that has been copied into the module's memory. `write` frees it. */
+export interface StagedPiece {
+  readonly address: number;
+  readonly length: number;
 }
 
 /** What a step of reclamation did, by the numbers of `Reclaimer::Step` in `packages/leveldb/src/reclaim.h`. */
@@ -77,8 +87,6 @@ const BATCH_HEAD_BYTES = 12;
 
 /** A reply takes no further value once it has this size, because the module never returns memory that it has allocated. */
 const REPLY_BYTES_MAX = 16 << 20;
-
-const WASM_PAGE_BYTES = 1 << 16;
 
 /**
  * One instance of LevelDB. All calls are synchronous and return copies.
@@ -105,16 +113,21 @@ export class Database {
   /** Opens or creates the database. Returns a description of what its logs have lost, or "" if they lost nothing. */
   open(options: DatabaseOptions): string {
     const db = this.#exports;
-    // The memory grows once, up front, because each growth detaches the view. Untouched pages cost no physical memory.
-    db.memory.grow((options.cacheBytes + 3 * options.memtableBytes + options.otherBytes) / WASM_PAGE_BYTES);
     const path = this.#copyIn(Buffer.from(options.path));
-    const { cacheBytes, memtableBytes, tableBytes, openTablesMax, filterBits, prefixBytes } = options;
-    this.#check(db.open(path, cacheBytes, memtableBytes, tableBytes, openTablesMax, filterBits, prefixBytes));
+    const { cacheBytes, memtableBytes, tableBytes, openTablesMax, tableCacheBytes, filterBits, prefixBytes } = options;
+    this.#check(
+      db.open(path, cacheBytes, memtableBytes, tableBytes, openTablesMax, tableCacheBytes, filterBits, prefixBytes),
+    );
     return this.#text();
   }
 
   close(): void {
     this.#exports.close();
+  }
+
+  /** The most memory that the module has used at any time. It never gives memory back. */
+  get memoryBytes(): number {
+    return this.#exports.usedBytes();
   }
 
   get hasWork(): boolean {
@@ -141,22 +154,35 @@ export class Database {
   }
 
   /**
+   * Copies a piece of a batch into the module. A buffer that waited for the rest of its batch would reach V8's old
+   * generation, and stay in memory long after the write.
+   */
+  stage(piece: Uint8Array): StagedPiece {
+    const at = this.#exports.malloc(piece.length) >>> 0;
+    assert(at !== 0, "a batch fits into the engine's memory");
+    this.#bytes().set(piece, at);
+    return { address: at, length: piece.length };
+  }
+
+  /**
    * `pieces` are the rows of a batch in LevelDB's format. With `asTable` they bypass the log, and a new log starts, as with `rotate`.
    * They are durable once that log is the oldest. Nothing else may be written until then.
    */
-  write(pieces: readonly Uint8Array[], rows: number, asTable = false): void {
+  write(pieces: readonly (Uint8Array | StagedPiece)[], rows: number, asTable = false): void {
     let length = BATCH_HEAD_BYTES;
     for (const piece of pieces) length += piece.length;
-    const at = this.#exports.malloc(length) >>> 0;
-    assert(at !== 0, "a batch fits into the engine's memory");
+    const at = this.#exports.newBatch(length) >>> 0;
     const bytes = this.#bytes();
     new DataView(bytes.buffer).setUint32(at + BATCH_ROWS_AT, rows, true);
     let end = at + BATCH_HEAD_BYTES;
     for (const piece of pieces) {
-      bytes.set(piece, end);
+      if ("address" in piece) {
+        bytes.copyWithin(end, piece.address, piece.address + piece.length);
+        this.#exports.free(piece.address);
+      } else bytes.set(piece, end);
       end += piece.length;
     }
-    this.#check(this.#exports.write(at, length, asTable ? 1 : 0));
+    this.#check(this.#exports.write(asTable ? 1 : 0));
   }
 
   /** Until this is first called, LevelDB's defaults apply. */

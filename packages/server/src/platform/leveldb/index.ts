@@ -12,9 +12,10 @@
  *
  * It does not: lock the directory against other processes; the data directory's lock does (`platform/disk`).
  */
+export { LevelBatch } from "./batch.ts";
 export { Database, type DatabaseOptions } from "./database.ts";
 export { LevelEngine, type Transport } from "./engine.ts";
 export type { Files } from "./files.ts";
 export type { Reply, Request } from "./messages.ts";
-export { DATABASE_DEFAULTS, type LevelEngineOptions, levelModule, openLevelEngine } from "./open.ts";
+export { DATABASE_DEFAULTS, type LevelEngineOptions, levelModule, openLevelEngine, type ThreadEngine } from "./open.ts";
 export { Service } from "./service.ts";

@@ -8,8 +8,9 @@ import { startThread } from "../thread.ts";
 import type { DatabaseOptions } from "./database.ts";
 import { LevelEngine, type Transport } from "./engine.ts";
 import type { Reply } from "./messages.ts";
+import { openTablesMax } from "./open-tables.ts";
 import type { ThreadData } from "./thread.ts";
-import { newSharedState, wake } from "./wake.ts";
+import { memoryBytesIn, newSharedState, wake } from "./wake.ts";
 
 export interface LevelEngineOptions {
   /** The directory of the database. It is created if it does not exist. */
@@ -18,6 +19,8 @@ export interface LevelEngineOptions {
   readonly blockCacheBytes?: number;
   /** LevelDB's own memtable. Two of them may exist at once; larger ones make fewer and larger tables. Default 16 MiB. */
   readonly writeBufferBytes?: number;
+  /** The indexes and filters of open tables. Default 64 MiB. */
+  readonly tableCacheBytes?: number;
   /** For this long after opening, only background work that a write or `settle` waits for runs. Default START_PAUSE_MS. */
   readonly startPauseMs?: number;
   /** The space of deleted rows is given back once no batch has come for so long. Default RECLAIM_AFTER_MS. */
@@ -42,13 +45,13 @@ export const DATABASE_DEFAULTS: Omit<DatabaseOptions, "path"> = {
   tableBytes: 8 * MIB,
   /** A lower limit would create many small tables, and therefore many compactions. */
   directTableBytesMin: 8 * MIB,
-  /** Each open table keeps its index and filter in memory, about 160 KiB. With more tables than this, most reads open one. */
   openTablesMax: 256,
+  /** An open table keeps its index and filter in memory, 1 to 2 % of its size. A read of any other table loads both first. */
+  tableCacheBytes: 64 * MIB,
   /** This gives a false positive rate of 1 %. */
   filterBits: 10,
   /** The length of a space's number, so that a corrupt block affects only one replica. */
   prefixBytes: 4,
-  otherBytes: 64 * MIB,
 };
 
 /** Format level 1 kept hard links to tables in this directory, to make deleting them fast. They would hold their space for ever. */
@@ -62,16 +65,32 @@ export function levelModule(): WebAssembly.Module {
   return module;
 }
 
+export interface ThreadEngine extends Engine {
+  /** Returns the size of LevelDB's memory, which never shrinks. */
+  memoryBytes(): number;
+}
+
+/**
+ * The engine's thread keeps almost no objects. A small young generation makes V8 collect often, which frees the
+ * buffers of the messages that the thread has handled.
+ */
+const YOUNG_GENERATION_MIB = 3;
+
 /**
  * Opens or creates the database in a thread of its own. Rejects with SHERD_STORE_DAMAGED if it is corrupt, and
  * with SHERD_ENGINE_FAILED or SHERD_DISK_FULL otherwise. The caller holds the lock of the directory.
  */
-export async function openLevelEngine(env: Env, given: LevelEngineOptions): Promise<Engine> {
+export async function openLevelEngine(env: Env, given: LevelEngineOptions): Promise<ThreadEngine> {
+  const memtableBytes = given.writeBufferBytes ?? DATABASE_DEFAULTS.memtableBytes;
   const options: DatabaseOptions = {
     ...DATABASE_DEFAULTS,
     path: given.path,
-    ...(given.blockCacheBytes === undefined ? {} : { cacheBytes: given.blockCacheBytes }),
-    ...(given.writeBufferBytes === undefined ? {} : { memtableBytes: given.writeBufferBytes }),
+    cacheBytes: given.blockCacheBytes ?? DATABASE_DEFAULTS.cacheBytes,
+    memtableBytes,
+    // A batch that fills the memtable would become a table at once anyway.
+    directTableBytesMin: Math.min(DATABASE_DEFAULTS.directTableBytesMin, memtableBytes),
+    openTablesMax: openTablesMax(),
+    tableCacheBytes: given.tableCacheBytes ?? DATABASE_DEFAULTS.tableCacheBytes,
   };
   await removeSecondNames(given.path);
   const shared = newSharedState();
@@ -87,6 +106,7 @@ export async function openLevelEngine(env: Env, given: LevelEngineOptions): Prom
   const thread = startThread(new URL("thread.js", import.meta.url), {
     workerData,
     transferList: [port2],
+    resourceLimits: { maxYoungGenerationSizeMb: YOUNG_GENERATION_MIB },
   });
   // The listener is added now, because the thread's exit event may come before its last reply.
   let hasEnded = false;
@@ -112,7 +132,7 @@ export async function openLevelEngine(env: Env, given: LevelEngineOptions): Prom
       env.fatal(error as Error);
     }
   });
-  return engine;
+  return Object.assign(engine, { memoryBytes: () => memoryBytesIn(shared) });
 }
 
 async function removeSecondNames(path: string): Promise<void> {

@@ -7,7 +7,7 @@ import { Rows } from "./testing/rows.ts";
 const KIB = 1024;
 const MIB = 1024 * KIB;
 /** 8 MiB of rows then lie in all of the first three levels. */
-const OPTIONS = { tableBytes: MIB, cacheBytes: 8 * KIB, memtableBytes: MIB, otherBytes: MIB };
+const OPTIONS = { tableBytes: MIB, cacheBytes: 8 * KIB, memtableBytes: MIB };
 const POLICY = { ...LAZY, firstLevelBytes: 3 * MIB };
 const DATA_BYTES = 8 * MIB;
 

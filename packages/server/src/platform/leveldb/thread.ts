@@ -9,7 +9,7 @@ import { DiskWorker } from "./disk-worker.ts";
 import type { Files } from "./files.ts";
 import type { Reply, Request } from "./messages.ts";
 import { Service } from "./service.ts";
-import { type SharedState, Sleeper } from "./wake.ts";
+import { publishMemoryBytes, type SharedState, Sleeper } from "./wake.ts";
 
 export interface ThreadData {
   readonly module: WebAssembly.Module;
@@ -44,6 +44,7 @@ function serve(): void {
     service.take(request);
   }
   service.serve();
+  publishMemoryBytes(shared, database.memoryBytes);
 }
 
 /** Background work gets at least half of the time, or it would never finish under load. */

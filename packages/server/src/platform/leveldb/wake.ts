@@ -1,4 +1,4 @@
-/** The memory that the engine's threads share: a counter of notifications, and the results of syncs. */
+/** The memory that the engine's threads share: a counter of notifications, the results of syncs, and LevelDB's size. */
 export type SharedState = Int32Array;
 
 const NEWS = 0;
@@ -8,8 +8,14 @@ const RESULTS_MAX = 4;
 const PENDING = 1;
 /** This is not 0 once the disk worker has exited, so that no result will come. */
 const ENDED = RESULTS + RESULTS_MAX;
+/** The size of LevelDB's memory in KiB. */
+const MEMORY_KIB = ENDED + 1;
 
-export const newSharedState = (): SharedState => new Int32Array(new SharedArrayBuffer(4 * (ENDED + 1)));
+export const newSharedState = (): SharedState => new Int32Array(new SharedArrayBuffer(4 * (MEMORY_KIB + 1)));
+
+export const publishMemoryBytes = (shared: SharedState, bytes: number): void =>
+  void Atomics.store(shared, MEMORY_KIB, bytes / 1024);
+export const memoryBytesIn = (shared: SharedState): number => Atomics.load(shared, MEMORY_KIB) * 1024;
 
 /** Wakes the engine's thread, or keeps it from going to sleep. */
 export function wake(shared: SharedState): void {
