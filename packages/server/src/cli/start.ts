@@ -2,7 +2,7 @@ import { existsSync } from "node:fs";
 import { join, relative } from "node:path";
 import { fileURLToPath } from "node:url";
 import type { Command } from "commander";
-import { cacheMibFor } from "../daemon/cache-size.ts";
+import { defaultMemoryMib } from "../daemon/default-budget.ts";
 import type { ClusterFile, LocalCluster } from "../daemon/index.ts";
 import { nodeEnvironment, type Resolved, settingNames, variableName } from "../daemon/settings/index.ts";
 import { type TlsSettings, tlsSettings } from "../daemon/tls.ts";
@@ -45,7 +45,7 @@ async function start(resolved: Resolved): Promise<ExitCode> {
       nodeCommand: [process.execPath, fileURLToPath(new URL("../../bin/sherd.cjs", import.meta.url)), "node"],
       environment: {
         // The default comes first, so that an explicit setting overrides it.
-        [variableName("cacheMib")]: String(cacheMibFor(cluster.file.nodes.length)),
+        [variableName("memoryMib")]: String(defaultMemoryMib(cluster.file.nodes.length, resolved.values.cacheMib)),
         ...nodeEnvironment(resolved, process.env),
       },
       print,

@@ -4,6 +4,7 @@ import {
   DISK_CHECK_MS,
   DISK_RESERVE_BYTES,
   LOG_WRITE_SLOW_MS,
+  type MemoryBudget,
   SherdError,
   TICK_MS,
   utf8Bytes,
@@ -24,6 +25,7 @@ import { openLevelEngine } from "../platform/leveldb/index.ts";
 import { LoopTimer } from "../platform/loop-timer.ts";
 import { bindNetwork, type PlatformNetwork } from "../platform/net/index.ts";
 import { platformSecrets } from "../platform/secrets.ts";
+import { controlMemory, engineLimits, storeLimits } from "./budget-wiring.ts";
 import { CleanupStack } from "./cleanup-stack.ts";
 import { checkExposure } from "./exposure.ts";
 import { openFronts } from "./fronts.ts";
@@ -31,6 +33,7 @@ import { BOOTSTRAPPED, REMOVED } from "./identity.ts";
 import { joinOrBootstrap } from "./join.ts";
 import { CLOSE_MS_MAX, CLOSE_SLOW_MS } from "./limits.ts";
 import { MembershipMarker } from "./membership-marker.ts";
+import type { MemoryController } from "./memory-controller.ts";
 import type { NodeConfig, RunningNode, StartNode } from "./node-config.ts";
 import { envOf, logTo } from "./node-log.ts";
 import { RescueWatch } from "./rescue.ts";
@@ -56,6 +59,7 @@ interface Parts {
   readonly raft: RaftCore;
   readonly peers: Peers;
   readonly node: Node;
+  readonly memory: MemoryController;
 }
 
 /** Assembles a node from core, platform and front. On failure it releases everything that it opened, and rejects. */
@@ -67,7 +71,7 @@ export const startNode: StartNode = async (config) => {
   try {
     const parts = await openParts(config, cleanup);
     const node = new ComposedNode(parts, cleanup);
-    const fronts = await openFronts(config, parts.node, parts.tls);
+    const fronts = await openFronts(config, parts.node, parts.tls, parts.memory);
     cleanup.add("the client ports", () => fronts.close());
     return node;
   } catch (error) {
@@ -119,14 +123,17 @@ async function openParts(given: NodeConfig, cleanup: CleanupStack): Promise<Part
   const config = await joinOrBootstrap(given, envOf("peer", env), network);
   const map = usersOf(config.plan);
   const events = new EventForwarder(fatal, config, disk);
-  const engine = await openLevelEngine(env, { path: join(config.dataDirectory, "store") });
+  const engine = await openLevelEngine(env, {
+    path: join(config.dataDirectory, "store"),
+    ...engineLimits(config.budget),
+  });
   // This is a no-op if the store was opened, because the store closes the engine.
   cleanup.add("the storage engine", () => new Promise<void>((resolve) => engine.close(resolve)));
   const log = await new Promise<Log>((resolve) =>
     openLog(envOf("log", env), disk, { directory: "log" }, events, resolve),
   );
   cleanup.add("the write-ahead log", () => new Promise<void>((resolve) => log.close(resolve)));
-  const store = await openStoreOn(envOf("store", env), engine, config.cacheBytes, scheduler);
+  const store = await openStoreOn(envOf("store", env), engine, config.budget, scheduler);
   cleanup.add("the store", () => new Promise<void>((resolve) => store.close(resolve)));
   // A final flush saves replaying the applied entries at the next start. Unapplied entries stay in the log.
   cleanup.add("the store's last batch", () => flushStore(store, scheduler));
@@ -137,10 +144,14 @@ async function openParts(given: NodeConfig, cleanup: CleanupStack): Promise<Part
       `The write-ahead log of ${config.name} is missing: ${join(config.dataDirectory, "log")}.`,
     );
   }
-  const raft = createRaftCore(readFileSync(WASM), RAFT_CORE_OPTIONS, {
-    random: () => env.random32(),
-    log: envOf("raft", env).log,
-  });
+  const raft = createRaftCore(
+    readFileSync(WASM),
+    { ...RAFT_CORE_OPTIONS, nodeBytesMax: config.budget.raftBytes },
+    {
+      random: () => env.random32(),
+      log: envOf("raft", env).log,
+    },
+  );
   const { peers, node } = await openNodeOn({
     config,
     env,
@@ -158,7 +169,8 @@ async function openParts(given: NodeConfig, cleanup: CleanupStack): Promise<Part
     savedUsers,
   });
   if (!bootstrapped) node.components.bootstrapBarrier.whenOpen(() => disk.writeFile(BOOTSTRAPPED, new Uint8Array(0)));
-  return { config, env, scheduler, tls, disk, network, log, store, raft, peers, node };
+  const memory = controlMemory(config.budget, envOf("node", env), { engine, store, raft });
+  return { config, env, scheduler, tls, disk, network, log, store, raft, peers, node, memory };
 }
 
 /**
@@ -174,10 +186,10 @@ const SCAN_AFTER_MS = 10_000;
 async function openStoreOn(
   env: Env,
   engine: Engine,
-  cacheBytesMax: number,
+  budget: MemoryBudget,
   scheduler: IterationScheduler,
 ): Promise<Store> {
-  const options = { cacheBytesMax, scanAfterMs: SCAN_AFTER_MS };
+  const options = { ...storeLimits(budget), scanAfterMs: SCAN_AFTER_MS };
   const store = await new Promise<Store>((resolve) => openStore(env, engine, options, resolve));
   scheduler.start(() => store.runIteration());
   scheduler.request();
@@ -191,7 +203,7 @@ function flushStore(store: Store, scheduler: IterationScheduler): Promise<void> 
 }
 
 async function openNodeOn(
-  parts: Omit<Parts, "scheduler" | "peers" | "node"> & {
+  parts: Omit<Parts, "scheduler" | "peers" | "node" | "memory"> & {
     readonly events: EventForwarder;
     readonly bootstrapped: boolean;
     readonly cleanup: CleanupStack;
@@ -324,6 +336,7 @@ class ComposedNode implements RunningNode {
     let checkedMs = env.monotonicMs();
     const timer = new LoopTimer(() => {
       clock.onTimer();
+      parts.memory.tick();
       // These checks run with the ticks, so that they cause no extra wakeups in an idle process.
       if (env.monotonicMs() - checkedMs >= DISK_CHECK_MS) {
         checkedMs = env.monotonicMs();

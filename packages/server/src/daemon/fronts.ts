@@ -1,3 +1,4 @@
+import type { BudgetUse } from "../core/base/index.ts";
 import type { NodeApi } from "../core/node/index.ts";
 import { Connections } from "../core/service/connection/index.ts";
 import {
@@ -21,11 +22,15 @@ export interface Fronts {
   close(): Promise<void>;
 }
 
-function grpcOptions({ grpc, logger }: NodeConfig, statistics: GrpcStatistics): CallOptions {
+function grpcOptions(
+  { grpc, logger, budget }: NodeConfig,
+  statistics: GrpcStatistics,
+): CallOptions & { inputBytes: number } {
   const log = (call: FinishedCall): void =>
     logger.info({ component: "grpc", ...call, ms: Math.round(call.ms * 100) / 100 }, "grpc");
   return {
     defaultDeadlineMs: grpc?.deadlineMs,
+    inputBytes: budget.inputBytes,
     inflightMax: grpc?.inflightMax,
     onCall: (call) => {
       statistics.record(call);
@@ -35,13 +40,18 @@ function grpcOptions({ grpc, logger }: NodeConfig, statistics: GrpcStatistics): 
 }
 
 /** Opens all ports or none. If one port fails, the ports opened before it are closed again. */
-export async function openFronts(config: NodeConfig, node: NodeApi, tls: NodeTls): Promise<Fronts> {
-  const { addresses, logger } = config;
+export async function openFronts(
+  config: NodeConfig,
+  node: NodeApi,
+  tls: NodeTls,
+  budgetUse: BudgetUse,
+): Promise<Fronts> {
+  const { addresses, logger, budget } = config;
   const onError = (error: Error): void =>
     logger.warn({ component: "front", error: error.message }, "a connection could not be accepted");
   const at = (port: number): Listen => ({ host: config.listenHost, port, onError, tls: tls.clients });
   const facts = processFacts(VERSION, { directory: config.dataDirectory, debugCommand: config.debugCommand ?? "no" });
-  const connections = new Connections(node, { ...facts, tls: tls.clients !== undefined });
+  const connections = new Connections(node, { ...facts, tls: tls.clients !== undefined, budget, budgetUse });
   const { access } = connections;
   const grpc = new GrpcStatistics();
   const metrics = new MetricsPage({

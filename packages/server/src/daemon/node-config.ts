@@ -1,5 +1,5 @@
 import type { Logger } from "pino";
-import type { BootCounter, ClusterId, DirectoryId, NodeId } from "../core/base/index.ts";
+import type { BootCounter, ClusterId, DirectoryId, MemoryBudget, NodeId } from "../core/base/index.ts";
 import type { NodeStatus } from "../core/node/index.ts";
 import type {
   ClusterMap,
@@ -72,8 +72,7 @@ export interface NodeConfig extends GivenSettings {
   /** Set if the directory is new. The node then sends join requests before it opens its storage. */
   readonly joinState?: JoinState | undefined;
   readonly logger: Logger;
-  /** The size of the row cache. */
-  readonly cacheBytes: number;
+  readonly budget: MemoryBudget;
   /** The initial users. They apply until the cluster map has users, and are proposed as the map's first users. */
   readonly users?: readonly UserInfo[];
   /** Writes the error to the diagnostic log and to stderr, and exits the process before any other code runs. */

@@ -1,5 +1,6 @@
+import { type MemoryBudget, memoryBudget } from "../core/base/index.ts";
 import type { NodeAddresses } from "../core/replication/cluster/index.ts";
-import { cacheMibFor } from "./cache-size.ts";
+import { defaultMemoryMib } from "./default-budget.ts";
 import type { NodeOptions } from "./node-process.ts";
 import type { SettingValues } from "./settings/index.ts";
 import { tlsSettings } from "./tls.ts";
@@ -16,7 +17,7 @@ export function nodeOptions(values: SettingValues, supervised: boolean): NodeOpt
     addresses: addressesFrom(values),
     listenHost: values.listen,
     seeds: values.seeds ?? [],
-    cacheBytes: (values.cacheMib ?? cacheMibFor(1)) * MIB,
+    budget: budgetFrom(values),
     grpc: {
       deadlineMs: values.grpcDeadlineMs,
       inflightMax: values.maxInflight,
@@ -30,6 +31,11 @@ export function nodeOptions(values: SettingValues, supervised: boolean): NodeOpt
     logFormat: values.logFormat,
     supervised,
   };
+}
+
+function budgetFrom({ memoryMib, cacheMib }: SettingValues): MemoryBudget {
+  const totalMib = memoryMib ?? defaultMemoryMib(1, cacheMib);
+  return memoryBudget(totalMib * MIB, cacheMib === undefined ? undefined : cacheMib * MIB);
 }
 
 /** Returns only the addresses that are set. The others come from the cluster file. */

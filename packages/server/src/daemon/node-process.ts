@@ -1,6 +1,6 @@
 import { existsSync } from "node:fs";
 import { join } from "node:path";
-import { ROW_CACHE_BYTES_DEFAULT, SEEDS_MAX, SherdError } from "../core/base/index.ts";
+import { type MemoryBudget, SEEDS_MAX, SherdError } from "../core/base/index.ts";
 import type { NodeStatus } from "../core/node/index.ts";
 import type { NodeAddresses } from "../core/replication/cluster/index.ts";
 import {
@@ -41,7 +41,7 @@ export interface NodeOptions extends GivenSettings {
   /** The address to listen on, if it differs from the advertised host. */
   readonly listenHost: string | undefined;
   readonly seeds: readonly string[];
-  readonly cacheBytes: number | undefined;
+  readonly budget: MemoryBudget;
   readonly users?: UserSettings;
   readonly logLevel: LogLevel;
   /** The format of the lines on stderr. */
@@ -156,7 +156,6 @@ async function run(
     seeds: seedsOf(file, options),
     joinState: directory.isNew ? joinState(directory, file, options, lifecycle) : undefined,
     logger: log.logger,
-    cacheBytes: options.cacheBytes ?? ROW_CACHE_BYTES_DEFAULT,
     ...(users !== undefined && { users }),
     fatal: lifecycle.fatal,
   };

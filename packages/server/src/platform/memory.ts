@@ -1,8 +1,57 @@
 import { totalmem } from "node:os";
+import { getHeapStatistics, setFlagsFromString } from "node:v8";
+import { runInNewContext } from "node:vm";
 
-/** The memory available to this process: the host's memory, or the container's limit if that is lower. */
-export function memoryBytes(): number {
-  const machine = totalmem();
+export interface AvailableMemory {
+  readonly bytes: number;
+  /** True if `bytes` is the limit of a container or a service, and false if it is all of the host's memory. */
+  readonly isLimit: boolean;
+}
+
+/** The memory available to this process: the host's memory, or the limit of its control group if that is lower. */
+export function availableMemory(): AvailableMemory {
+  const host = totalmem();
   const limit = process.constrainedMemory();
-  return limit > 0 && limit < machine ? limit : machine;
+  return limit > 0 && limit < host ? { bytes: limit, isLimit: true } : { bytes: host, isLimit: false };
+}
+
+/** The JavaScript memory of one thread. */
+export interface Heap {
+  /** The size of the heap and of all buffers, including garbage but not WebAssembly memories. */
+  bytes(): number;
+  /** Runs a full garbage collection. A background thread frees the buffers a few milliseconds later. */
+  collect(): void;
+}
+
+/** `process.memoryUsage` reads a file, so it is called again only when V8's own counters have moved by this much. */
+const REMEASURE_BYTES = 1024 * 1024;
+
+export class ThreadHeap implements Heap {
+  #bytes = 0;
+  #counted = Number.NEGATIVE_INFINITY;
+  #gc: (() => void) | undefined;
+
+  bytes(): number {
+    const { used_heap_size: used, external_memory: external } = getHeapStatistics();
+    if (Math.abs(used + external - this.#counted) >= REMEASURE_BYTES) {
+      this.#counted = used + external;
+      const { heapTotal, arrayBuffers } = process.memoryUsage();
+      this.#bytes = heapTotal + arrayBuffers;
+    }
+    return this.#bytes;
+  }
+
+  collect(): void {
+    this.#gc ??= globalThis.gc ?? exposedCollector();
+    this.#gc();
+    this.#counted = Number.NEGATIVE_INFINITY;
+  }
+}
+
+/** The flag affects only contexts that are created while it is set, so a program that embeds a node sees no change. */
+function exposedCollector(): () => void {
+  setFlagsFromString("--expose-gc");
+  const gc = runInNewContext("gc") as () => void;
+  setFlagsFromString("--no-expose-gc");
+  return gc;
 }

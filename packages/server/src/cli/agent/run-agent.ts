@@ -1,8 +1,8 @@
 import { fileURLToPath } from "node:url";
 import { SherdError } from "../../core/base/index.ts";
 import { formatAgentAddress, HostAgent, openAgentService } from "../../daemon/agent/index.ts";
-import { cacheMibFor } from "../../daemon/cache-size.ts";
 import { checkHost } from "../../daemon/cluster-file.ts";
+import { defaultMemoryMib } from "../../daemon/default-budget.ts";
 import { isLoopback } from "../../daemon/exposure.ts";
 import { nodeEnvironment, type Resolved, variableName } from "../../daemon/settings/index.ts";
 import { checkSharedSettings } from "../../daemon/shared-settings.ts";
@@ -42,7 +42,7 @@ export async function runAgent(options: RunAgentOptions, resolved: Resolved): Pr
     nodeCommand: [process.execPath, fileURLToPath(new URL("../../../bin/sherd.cjs", import.meta.url)), "node"],
     environment: (nodes, token) => ({
       // The default comes first, so that an explicit setting overrides it.
-      [variableName("cacheMib")]: String(cacheMibFor(nodes)),
+      [variableName("memoryMib")]: String(defaultMemoryMib(nodes, values.cacheMib)),
       ...nodeEnvironment(resolved, process.env),
       [variableName("joinToken")]: token,
     }),

@@ -40,6 +40,7 @@ export * from "./large-requests.ts";
 export { LEVEL_1, LEVEL_2, LEVEL_3, LEVEL_NEWEST, type Level } from "./level.ts";
 export * from "./limits.ts";
 export { MARKS, type Mark, mark, observeMarks } from "./marks.ts";
+export * from "./memory-budget.ts";
 export { RateLimitedLog } from "./rate-limited-log.ts";
 export { DATABASES, databaseOf, hashSlotOf, inAnySlots, inDatabase, isInAnySlots } from "./slots.ts";
 export { BumpAllocator, smallBytes, smallCopy } from "./small-buffers.ts";

@@ -1,4 +1,10 @@
-import { NODES_MAX, REPLICAS_PER_GROUP_MAX, SEEDS_MAX, SLOT_COUNT } from "../../core/base/index.ts";
+import {
+  MEMORY_BUDGET_BYTES_MIN,
+  NODES_MAX,
+  REPLICAS_PER_GROUP_MAX,
+  SEEDS_MAX,
+  SLOT_COUNT,
+} from "../../core/base/index.ts";
 import { DEADLINE_MS_DEFAULT, INFLIGHT_DEFAULT } from "../../front/grpc/limits.ts";
 import { DEFAULT_PORTS } from "../cluster-file.ts";
 import { LOCAL_NODES_DEFAULT, REPLICAS_DEFAULT, SHARDS_DEFAULT } from "../local-cluster.ts";
@@ -21,6 +27,7 @@ export interface SettingValues {
   readonly peerPort?: number;
   readonly httpPort?: number;
   readonly seeds?: readonly string[];
+  readonly memoryMib?: number;
   readonly cacheMib?: number;
   readonly grpcDeadlineMs?: number;
   readonly maxInflight?: number;
@@ -227,16 +234,26 @@ export const SETTINGS: { readonly [Name in SettingName]-?: SettingOf<NonNullable
     itemsMax: SEEDS_MAX,
     defaultText: "none",
   },
+  memoryMib: {
+    type: "integer",
+    group: "Memory",
+    help: "memory budget of each node, from which its caches and buffers are sized",
+    commands: NODES_AND_SUPERVISORS,
+    unit: "MiB",
+    min: MEMORY_BUDGET_BYTES_MIN / 1024 / 1024,
+    max: 16_777_216,
+    defaultText: "three quarters of the container's limit, or half of the host's memory",
+    startDefaultText: "three quarters of the container's limit, or half of the host's memory, divided among the nodes",
+  },
   cacheMib: {
     type: "integer",
     group: "Memory",
-    help: "size of the row cache; at most 12288 MiB are used",
+    help: "upper limit of the row cache; at most 12288 MiB are used",
     commands: NODES_AND_SUPERVISORS,
     unit: "MiB",
     min: 1,
     max: 65_536,
-    defaultText: "a quarter of the host's or container's memory",
-    startDefaultText: "a quarter of the host's or container's memory, divided among the nodes",
+    defaultText: "what the memory budget leaves",
   },
   grpcDeadlineMs: {
     type: "integer",

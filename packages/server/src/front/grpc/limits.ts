@@ -1,6 +1,6 @@
 /** The limits of the gRPC port. */
 
-import { INPUT_BYTES_MAX, SMALL_SLOT_KEYS, VALUE_BYTES_MAX } from "../../core/base/index.ts";
+import { SMALL_SLOT_KEYS, VALUE_BYTES_MAX } from "../../core/base/index.ts";
 import { INPUT_BYTES_FREE } from "../../core/execution/resp/index.ts";
 
 const MIB = 1024 * 1024;
@@ -34,10 +34,10 @@ export const KEEPALIVE_REPLY_MS = 10_000;
  */
 export const RECEIVE_BYTES_MAX: number = VALUE_BYTES_MAX + MIB;
 /**
- * The maximum total size of partially received messages, as for RESP. The unauthenticated services have a second budget
- * of the same size.
+ * The maximum total size of partially received messages, if the memory budget allows as much. The unauthenticated
+ * services have a second limit of the same size.
  */
-export const PARTIAL_BYTES_MAX: number = INPUT_BYTES_MAX;
+export const PARTIAL_BYTES_MAX: number = 256 * MIB;
 /** A partial message of at most this size counts as small. */
 export const PARTIAL_SMALL_BYTES: number = INPUT_BYTES_FREE;
 /** The extra budget for small messages, so that clients with large partial messages cannot lock out all others. */

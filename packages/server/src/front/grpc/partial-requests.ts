@@ -26,7 +26,13 @@ interface PartialRequest {
  */
 export class PartialRequests {
   readonly #requests = new Set<PartialRequest>();
+  readonly #bytesMax: number;
   #bytes = 0;
+
+  /** `inputBytes` is the share of the memory budget for input. */
+  constructor(inputBytes: number = PARTIAL_BYTES_MAX) {
+    this.#bytesMax = Math.min(PARTIAL_BYTES_MAX, inputBytes);
+  }
 
   /** `call` must be the object that grpc-js passes to the first interceptor. */
   watch(call: ServerInterceptingCallInterface): void {
@@ -56,8 +62,10 @@ export class PartialRequests {
     request.bytes += bytes;
     this.#bytes += bytes;
     const small = request.bytes <= PARTIAL_SMALL_BYTES;
-    if (this.#bytes > PARTIAL_BYTES_MAX + (small ? PARTIAL_SMALL_BYTES_MAX : 0)) {
-      throw new Error("the node's memory for incoming requests is full; nothing was done, try again");
+    if (this.#bytes > this.#bytesMax + (small ? PARTIAL_SMALL_BYTES_MAX : 0)) {
+      throw new Error(
+        "the node's memory for incoming requests is full; nothing was done, try again or raise memoryMib",
+      );
     }
   }
 

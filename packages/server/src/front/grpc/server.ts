@@ -21,7 +21,10 @@ import { addReflection } from "./reflection.ts";
 import { addCluster } from "./v1/cluster.ts";
 import { addStore } from "./v1/store.ts";
 
-export interface GrpcOptions extends Listen, CallOptions {}
+export interface GrpcOptions extends Listen, CallOptions {
+  /** The share of the memory budget for input. */
+  readonly inputBytes?: number;
+}
 
 /** Starts the `sherd.v1` and `KVStore` services, and the standard health and reflection services. */
 export async function startGrpc(node: NodeApi, options: GrpcOptions): Promise<Front> {
@@ -32,7 +35,7 @@ export async function startGrpc(node: NodeApi, options: GrpcOptions): Promise<Fr
   ];
   const stores = new Map([...proto.services, ...kvStoreProto.services]);
   const authFailures = new AuthFailureLimit();
-  const partials = { store: new PartialRequests(), open: new PartialRequests() };
+  const partials = { store: new PartialRequests(options.inputBytes), open: new PartialRequests(options.inputBytes) };
   const server = new Server({
     interceptors: [authInterceptor(node, options, methodsOf(stores.values()), authFailures, partials)],
     "grpc.max_receive_message_length": RECEIVE_BYTES_MAX,

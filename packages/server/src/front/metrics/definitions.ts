@@ -1,4 +1,5 @@
 import { COMMANDS, CONNECTIONS } from "./clients.ts";
+import { MEMORY } from "./memory.ts";
 import type { MetricDefinition } from "./metric.ts";
 import { NODE } from "./node.ts";
 import { SHARDS } from "./shards.ts";
@@ -10,6 +11,7 @@ export const metricDefinitions: readonly MetricDefinition[] = [
   ...NODE,
   ...COMMANDS,
   ...CONNECTIONS,
+  ...MEMORY,
   ...STORAGE,
   ...SHARDS,
   ...TLS,

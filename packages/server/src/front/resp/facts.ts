@@ -1,7 +1,6 @@
 import { arch, release, totalmem, type } from "node:os";
 import { performance } from "node:perf_hooks";
 import type { DebugCommand, ServerInfo } from "../../core/service/admin/index.ts";
-import { memoryBytes } from "../../platform/memory.ts";
 import { platformSecrets } from "../../platform/secrets.ts";
 
 /** The settings that the node was started with. */
@@ -23,7 +22,6 @@ export const processFacts = (version: string, settings: ProcessSettings = {}): S
     return { residentBytes: rss, heapBytes: heapUsed + external };
   },
   memoryBytes: totalmem(),
-  memoryLimitBytes: memoryBytes(),
   secrets: platformSecrets,
   cpu() {
     const { user, system } = process.cpuUsage();

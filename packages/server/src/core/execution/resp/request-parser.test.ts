@@ -211,7 +211,12 @@ test("when the input budget is exhausted, the growing command is rejected and it
     highest = Math.max(highest, budget.taken);
   }
   expect(highest).toBeGreaterThan(INPUT_BYTES_FREE);
-  expect(found).toEqual([{ refused: "the node's memory for client input is full; try again" }]);
+  expect(found).toEqual([
+    {
+      refused:
+        "the node's memory for client input is full; try again, send less at once, or raise the setting memoryMib",
+    },
+  ]);
   parser.push(latin1Bytes("PING\r\n"));
   expect(drain(parser)).toEqual([["PING"]]);
   parser.push(encodeCommand(["SET", "k", new Uint8Array(INPUT_BYTES_FREE / 2)]));
@@ -333,7 +338,10 @@ test("rejecting a command whose last argument has arrived does not skip the next
   const large = "x".repeat(INPUT_BYTES_FREE);
   parser.push(encodeCommand(["ECHO", large]));
   expect(drain(parser)).toEqual([
-    { refused: "the node's memory for client input is full; try again" },
+    {
+      refused:
+        "the node's memory for client input is full; try again, send less at once, or raise the setting memoryMib",
+    },
     ["PING"],
     ["ECHO", large],
   ]);

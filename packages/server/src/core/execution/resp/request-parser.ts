@@ -1,4 +1,4 @@
-import { COMMAND_BYTES_MAX, EMPTY_BYTES, latin1, VALUE_BYTES_MAX } from "../../base/index.ts";
+import { COMMAND_BYTES_MAX, EMPTY_BYTES, INPUT_MEMORY_FULL_TEXT, latin1, VALUE_BYTES_MAX } from "../../base/index.ts";
 import { INT64_TEXT_BYTES_MAX, parseInt64 } from "../commands/index.ts";
 import { splitInline } from "./inline.ts";
 
@@ -174,7 +174,7 @@ export class RequestParser {
       let capacity = this.#capacityFor(chunk);
       // Between commands there is nothing to reject. The connection keeps further input in its backlog.
       if (!this.#charge(capacity) && this.#missing > 0) {
-        this.#refuse("the node's memory for client input is full; try again");
+        this.#refuse(INPUT_MEMORY_FULL_TEXT);
         this.#refusal = this.#problem;
         this.#skipArrived();
         capacity = this.#capacityFor(chunk);

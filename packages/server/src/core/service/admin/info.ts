@@ -105,6 +105,28 @@ function memoryFields({ serverInfo, clients, status }: InfoSources): Field[] {
     ["mem_fragmentation_bytes", residentBytes - heapBytes],
     ["mem_allocator", "v8"],
     ["mem_clients_normal", clients.buffers().totalBytes],
+    ...budgetFields(serverInfo, status.store),
+  ];
+}
+
+/** The memory budget and its users (docs/run/sizing.md). `maxmemory` stays 0, because the budget does not limit data. */
+function budgetFields(
+  { budget, budgetUse }: InfoSources["serverInfo"],
+  store: InfoSources["status"]["store"],
+): Field[] {
+  if (budget === undefined || budgetUse === undefined) return [];
+  return [
+    ["memory_budget", budget.totalBytes],
+    ["memory_budget_human", humanBytes(budget.totalBytes)],
+    ["mem_row_cache", store.cacheBytes],
+    ["mem_row_cache_limit", budgetUse.rowCacheLimitBytes],
+    ["mem_memtable", store.memtableBytes],
+    ["mem_memtable_limit", budget.memtableBytes],
+    ["mem_key_index", store.keyIndexBytes],
+    ["mem_key_index_limit", budget.keyIndexBytes],
+    ["mem_engine", budgetUse.engineBytes],
+    ["mem_table_cache_limit", budget.tableCacheBytes],
+    ["mem_forced_collections", budgetUse.forcedCollections],
   ];
 }
 

@@ -1,7 +1,11 @@
 import { expect, test } from "vitest";
-import { DurationHistogram } from "../../base/index.ts";
+import { DurationHistogram, memoryBudget } from "../../base/index.ts";
 import { allCommands } from "../../execution/commands/index.ts";
-import { UNREAD_REPLIES_BYTES_MAX, UNREAD_REPLIES_CHECK_MS } from "../connection/client-reaper.ts";
+import {
+  UNREAD_REPLIES_BYTES_MAX,
+  UNREAD_REPLIES_CHECK_MS,
+  UNREAD_REPLIES_STALL_MS,
+} from "../connection/client-reaper.ts";
 import { WAIT_MS_MAX } from "../connection/handlers/wait.ts";
 import { MONITOR_OUTPUT_BYTES_MAX } from "../connection/state/monitors.ts";
 import type { FakeClient, Shown } from "../connection/testing/fake-client.ts";
@@ -297,6 +301,21 @@ test("when unread replies exceed the total limit, the clients with the most are 
     evicted_clients: "1",
     unread_reply_bytes: String(2.5 * part),
   });
+});
+
+test("above their share of a small budget, unread replies cost only a client that has stopped reading its connection", () => {
+  const budget = memoryBudget(512 * 1024 * 1024);
+  const { another, after, connections } = world({}, { budget });
+  const [reading, stopped] = [another(), another()];
+  reading.pendingBytes = 2 * budget.outputBytes;
+  stopped.pendingBytes = budget.outputBytes / 2;
+  for (let ms = 0; ms <= UNREAD_REPLIES_STALL_MS; ms += UNREAD_REPLIES_CHECK_MS) {
+    expect(stopped.destroyed).toBe(false);
+    reading.pendingBytes -= 1;
+    after(UNREAD_REPLIES_CHECK_MS);
+  }
+  expect([reading.destroyed, stopped.destroyed]).toEqual([false, true]);
+  expect(connections.reaper.closedUnread).toBe(1);
 });
 
 test("near the connection limit, clients that send a command too slowly are disconnected", () => {

@@ -1,3 +1,4 @@
+import type { BudgetUse, MemoryBudget } from "../../base/index.ts";
 import type { Access, Secrets, User } from "../../execution/acl/index.ts";
 import type { NodeApi } from "../../node/index.ts";
 import type { PubSub } from "../pubsub/index.ts";
@@ -25,8 +26,10 @@ export interface ServerInfo {
   memory(): { readonly residentBytes: number; readonly heapBytes: number };
   /** The total memory of the host. */
   readonly memoryBytes: number;
-  /** The memory that the process may use, which can be less in a container. Defaults to `memoryBytes`. */
-  readonly memoryLimitBytes?: number;
+  /** The node's memory budget. Defaults to ROOMY_MEMORY_BUDGET. */
+  readonly budget?: MemoryBudget;
+  /** Its fields change while the node runs. It is undefined where nothing enforces the budget, as in the simulator. */
+  readonly budgetUse?: BudgetUse;
   /** Returns the CPU time that the process has used. */
   cpu(): { readonly userSeconds: number; readonly systemSeconds: number };
   readonly secrets: Secrets;

@@ -1,4 +1,4 @@
-import { INPUT_BYTES_MAX, UNFINISHED_BYTES_MIN, UNFINISHED_CHECK_MS } from "../../base/index.ts";
+import { UNFINISHED_BYTES_MIN, UNFINISHED_CHECK_MS } from "../../base/index.ts";
 import { Rates } from "./rates.ts";
 import { StalledClients } from "./stalled-clients.ts";
 import type { Client, SharedState } from "./state/index.ts";
@@ -10,6 +10,11 @@ const MIB = 1024 * 1024;
  */
 export const UNREAD_REPLIES_BYTES_MAX: number = 1024 * MIB;
 /**
+ * Above the lower limit `MemoryBudget.outputBytes`, only clients that have read nothing for this long are disconnected.
+ * A burst of large replies to working clients therefore closes no connection.
+ */
+export const UNREAD_REPLIES_STALL_MS = 2_000;
+/**
  * The interval at which unread replies are added up, which takes a millisecond for 10,000 connections. The limit can be
  * exceeded between two checks.
  */
@@ -18,7 +23,7 @@ export const UNREAD_REPLIES_CHECK_MS = 250;
  * The interval at which idle and slow connections are looked for. 10,000 connections take a fraction of a millisecond.
  */
 export const CLIENTS_CHECK_MS = 1_000;
-/** Connections, or the memory for partial commands (INPUT_BYTES_MAX), are scarce when this fraction is in use. */
+/** Connections, or the memory for partial commands, are scarce when this fraction is in use. */
 export const SCARCITY_THRESHOLD = 0.9;
 /** When resources are scarce, a client that has not authenticated within this time is disconnected. */
 export const UNAUTHENTICATED_MS_MAX = 10_000;
@@ -29,6 +34,13 @@ const TRANSACTION_SPARED_BYTES: number = 8 * KIB;
 interface Progress {
   readonly commands: number;
   readonly inputBytes: number;
+}
+
+/** The state of a client with unread replies, and the time since which it has not changed. */
+interface Unread {
+  readonly bytes: number;
+  readonly commands: number;
+  readonly sinceMs: number;
 }
 
 /**
@@ -51,6 +63,8 @@ export class ClientReaper {
   readonly stalled: StalledClients;
   readonly #shared: SharedState;
   readonly #unfinished: Map<Client, Progress> = new Map();
+  /** The clients with unread replies. It is empty while their total is within the budget. */
+  #unread: Map<Client, Unread> = new Map();
   #addedUpMs = 0;
   #checkedMs = 0;
   #slowCheckedMs = 0;
@@ -64,7 +78,7 @@ export class ClientReaper {
   tick(nowMs: number): void {
     if (nowMs - this.#addedUpMs >= UNREAD_REPLIES_CHECK_MS) {
       this.#addedUpMs = nowMs;
-      this.#closeUnread();
+      this.#closeUnread(nowMs);
     }
     if (nowMs - this.#checkedMs < CLIENTS_CHECK_MS) return;
     this.rates.measure(nowMs - this.#checkedMs);
@@ -77,23 +91,37 @@ export class ClientReaper {
     this.#closeSlow();
   }
 
-  #closeUnread(): void {
+  #closeUnread(nowMs: number): void {
+    const { outputBytes } = this.#shared.budget;
     this.unreadBytes = 0;
     for (const client of this.#shared.all) this.unreadBytes += client.unsentBytes;
-    if (this.unreadBytes <= UNREAD_REPLIES_BYTES_MAX) return;
-    const all = Array.from(this.#shared.all, (client) => ({ client, bytes: client.unsentBytes }));
-    all.sort((left, right) => right.bytes - left.bytes);
-    for (const { client, bytes } of all) {
-      if (this.unreadBytes <= UNREAD_REPLIES_BYTES_MAX) return;
+    if (this.unreadBytes <= outputBytes) return this.#unread.clear();
+    this.#trackUnread(nowMs);
+    const all = [...this.#unread].sort(([, left], [, right]) => right.bytes - left.bytes);
+    for (const [client, { bytes, sinceMs }] of all) {
+      if (this.unreadBytes <= outputBytes) return;
+      if (this.unreadBytes <= UNREAD_REPLIES_BYTES_MAX && nowMs - sinceMs < UNREAD_REPLIES_STALL_MS) continue;
       this.unreadBytes -= bytes;
       this.closedUnread += 1;
       const { id, name, socket } = client;
       const fields = { client: id, name, remote: socket.remoteAddress, unreadBytes: bytes };
       // All clients share one rate-limit key, so a thousand disconnects produce one log line with a count.
       const why =
-        "a client that does not read its replies was closed: the unread replies of all clients exceeded the limit, and this client had the most";
+        "a client that does not read its replies was closed: the unread replies of all clients exceeded their share of the memory budget (memoryMib), and this client had the most";
       this.#shared.node.warnRateLimited("unread replies", why, { ...fields, closedSinceStart: this.closedUnread });
       client.kill();
+    }
+  }
+
+  #trackUnread(nowMs: number): void {
+    const before = this.#unread;
+    this.#unread = new Map();
+    for (const client of this.#shared.all) {
+      const { unsentBytes: bytes, commands } = client;
+      if (bytes === 0) continue;
+      const then = before.get(client);
+      const isUnchanged = then?.bytes === bytes && then.commands === commands;
+      this.#unread.set(client, isUnchanged ? then : { bytes, commands, sinceMs: nowMs });
     }
   }
 
@@ -157,6 +185,6 @@ export class ClientReaper {
   }
 
   get #isInputScarce(): boolean {
-    return this.#shared.input.takenBytes >= INPUT_BYTES_MAX * SCARCITY_THRESHOLD;
+    return this.#shared.input.takenBytes >= this.#shared.input.bytesMax * SCARCITY_THRESHOLD;
   }
 }

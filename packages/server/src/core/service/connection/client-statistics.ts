@@ -13,7 +13,14 @@ export class ClientStatisticsView implements ClientStatisticsSource {
   constructor(shared: SharedState, reaper: ClientReaper) {
     this.#shared = shared;
     this.#reaper = reaper;
-    this.limits = { ...infoLimits, limit_input_backlogs_bytes: shared.backlogs.bytesMax };
+    const { fetchedBytes, inputBytes, outputBytes } = shared.budget;
+    this.limits = {
+      ...infoLimits,
+      limit_fetched_bytes: fetchedBytes,
+      limit_unfinished_input_bytes: inputBytes,
+      limit_input_backlogs_bytes: inputBytes,
+      limit_unread_replies_bytes: outputBytes,
+    };
   }
 
   get connected(): number {

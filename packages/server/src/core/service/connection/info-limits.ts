@@ -3,9 +3,7 @@ import {
   COMMAND_VALUES_BYTES_MAX,
   CONNECTION_OUTPUT_BYTES_MAX,
   ENTRY_COST_MAX,
-  FETCHED_BYTES_MAX,
   FORWARDS_INFLIGHT_MAX,
-  INPUT_BYTES_MAX,
   INPUT_ITERATION_BYTES_MAX,
   KEY_BYTES_MAX,
   LEADERLESS_HOLD_MS,
@@ -22,7 +20,6 @@ import {
 } from "../../base/index.ts";
 import { COMMAND_ARGS_MAX, INLINE_BYTES_MAX } from "../../execution/resp/index.ts";
 import { CONNECTIONS_MAX } from "../admin/index.ts";
-import { UNREAD_REPLIES_BYTES_MAX } from "./client-reaper.ts";
 import { CONNECTION_INFLIGHT_MAX, CONNECTIONS_INFLIGHT_MAX } from "./command-intake.ts";
 import { WAIT_MS_MAX } from "./handlers/index.ts";
 import { CONNECTION_OUTPUT_BYTES_PAUSE } from "./requests/index.ts";
@@ -38,10 +35,8 @@ export const infoLimits: Readonly<Record<string, number>> = {
   limit_command_bytes: COMMAND_BYTES_MAX,
   limit_command_values_bytes: COMMAND_VALUES_BYTES_MAX,
   limit_entry_weight_bytes: ENTRY_COST_MAX,
-  limit_fetched_bytes: FETCHED_BYTES_MAX,
   limit_inline_bytes: INLINE_BYTES_MAX,
   limit_reply_bytes: REPLY_BYTES_MAX,
-  limit_unfinished_input_bytes: INPUT_BYTES_MAX,
   limit_input_backlog_bytes: BACKLOG_BYTES_MAX,
   limit_input_bytes_per_turn: INPUT_ITERATION_BYTES_MAX,
   limit_unfinished_progress_bytes: UNFINISHED_BYTES_MIN,
@@ -50,7 +45,6 @@ export const infoLimits: Readonly<Record<string, number>> = {
   limit_open_commands: CONNECTIONS_INFLIGHT_MAX,
   limit_unread_reply_bytes: CONNECTION_OUTPUT_BYTES_PAUSE,
   limit_held_reply_bytes: CONNECTION_OUTPUT_BYTES_MAX,
-  limit_unread_replies_bytes: UNREAD_REPLIES_BYTES_MAX,
   limit_monitor_output_bytes: MONITOR_OUTPUT_BYTES_MAX,
   limit_transaction_commands: TRANSACTION_COMMANDS_MAX,
   limit_transaction_bytes: TRANSACTION_BYTES_MAX,

@@ -1,7 +1,7 @@
 import { encodeCommand } from "@sherd/client/protocol";
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { TICK_MS } from "../../base/index.ts";
+import { ROOMY_MEMORY_BUDGET, TICK_MS } from "../../base/index.ts";
 import { CONNECTION_OUTPUT_BYTES_PAUSE } from "./requests/index.ts";
 import { BACKLOG_BYTES_FREE, BACKLOG_BYTES_MAX, STALL_MS_MAX } from "./state/index.ts";
 import { BACKLOG_BYTES_PER_SECOND } from "./state/input-backlog.ts";
@@ -11,7 +11,8 @@ import { infoOf, type World, world } from "./testing/world.ts";
 const MIB = 1024 * 1024;
 /** One command of exactly 64 KiB. The backlog does not copy such chunks, so a gigabyte of them takes no memory. */
 const CHUNK = encodeCommand(["ECHO", new Uint8Array(64 * 1024 - 24)]);
-const LARGE_MACHINE = { memoryBytes: 64 * 1024 * MIB };
+const withInputMib = (mib: number) => ({ budget: { ...ROOMY_MEMORY_BUDGET, inputBytes: mib * MIB } });
+const LARGE_MACHINE = withInputMib(2_048);
 
 /** Leaves more replies unread than the node tolerates. */
 function stall(client: FakeClient): void {
@@ -103,7 +104,7 @@ test("a client that never reads is closed at its limit, and the log says why", (
 });
 
 test("when the node's buffer is full, the client with the largest backlog is closed and the others are read again", () => {
-  const it = world({ manual: true }, { memoryBytes: 1024 * MIB });
+  const it = world({ manual: true }, withInputMib(256));
   const [late, worker] = [it.another(), it.another()];
   worker.send("BLPOP", "l", "0");
   worker.send("PING");

@@ -15,8 +15,8 @@ export const SUBSCRIBER_UNREAD_SOFT_MS = 60_000;
 /** A subscriber is tracked while it has more unread output than this. */
 const SUBSCRIBER_UNREAD_BYTES_WATCHED: number = 64 * KIB;
 /**
- * The maximum unread output of all tracked subscribers together. Above it, the subscriber with the most is
- * disconnected.
+ * The maximum unread output of all tracked subscribers together, if the memory budget allows as much. Above it, the
+ * subscriber with the most is disconnected.
  */
 export const SUBSCRIBERS_UNREAD_BYTES_MAX: number = 256 * MIB;
 
@@ -34,13 +34,15 @@ export class SubscriberOutputLimits {
   /** The number of subscribers disconnected since the start of the process. */
   closed = 0;
   readonly #node: Pick<NodeApi, "warnRateLimited">;
+  readonly #bytesMax: number;
   readonly #watched: Map<Subscriber, Unread> = new Map();
   /** The total unread output of the tracked subscribers, as last measured. */
   #bytes = 0;
   #nowMs = 0;
 
-  constructor(node: Pick<NodeApi, "warnRateLimited">) {
+  constructor(node: Pick<NodeApi, "warnRateLimited">, outputBytes: number) {
     this.#node = node;
+    this.#bytesMax = Math.min(SUBSCRIBERS_UNREAD_BYTES_MAX, outputBytes);
   }
 
   get bytes(): number {
@@ -53,7 +55,7 @@ export class SubscriberOutputLimits {
     if (bytes <= SUBSCRIBER_UNREAD_BYTES_WATCHED) return;
     this.#track(subscriber, bytes);
     if (bytes > SUBSCRIBER_UNREAD_BYTES_MAX) this.#close(subscriber, "its unread output exceeded the hard limit");
-    while (this.#bytes > SUBSCRIBERS_UNREAD_BYTES_MAX) this.#closeLargest();
+    while (this.#bytes > this.#bytesMax) this.#closeLargest();
   }
 
   onTick(nowMs: number): void {

@@ -57,9 +57,10 @@ export class PubSub {
   /** The worst-case cost of matching one message against all patterns. */
   #patternSteps = 0;
 
-  constructor(node: NodeApi) {
+  /** `outputBytes` is the share of the memory budget for unread output. */
+  constructor(node: NodeApi, outputBytes: number) {
     this.#node = node;
-    this.unread = new SubscriberOutputLimits(node);
+    this.unread = new SubscriberOutputLimits(node, outputBytes);
     node.onPublished(({ sharded, channel, message }) => void this.#deliver(sharded, channel, message));
     node.onTick((nowMs) => {
       this.unread.onTick(nowMs);

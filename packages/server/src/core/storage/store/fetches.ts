@@ -150,7 +150,8 @@ export class Fetches {
   readonly #engine: Engine;
   readonly #codec: RowCodec;
   readonly #rows: Rows;
-  readonly #cacheBytesMax: number;
+  /** The present limit of the row cache. */
+  cacheBytesMax: number;
   readonly #bytesOverMax: number;
   readonly #readBytes: number;
   readonly #queues: Record<FetchUrgency, RequestQueue> = {
@@ -181,7 +182,7 @@ export class Fetches {
     this.#engine = engine;
     this.#codec = codec;
     this.#rows = rows;
-    this.#cacheBytesMax = limits.cacheBytesMax;
+    this.cacheBytesMax = limits.cacheBytesMax;
     this.#bytesOverMax = limits.bytesOverMax;
     this.#readBytes = limits.readBytes;
   }
@@ -249,12 +250,12 @@ export class Fetches {
     this.pinnedBlocks -= blocks.length;
     const { now, ahead, background } = this.#queues;
     const wait = now.length + ahead.length + background.length;
-    if (wait > 0 || this.#rows.arena.cacheBytes > this.#cacheBytesMax) this.#env.requestIteration();
+    if (wait > 0 || this.#rows.arena.cacheBytes > this.cacheBytesMax) this.#env.requestIteration();
   }
 
   /** Starts engine reads and completes fetches. `evicting` says that eviction may still free memory. */
   runIteration(evicting: boolean): void {
-    const overLimit = this.#rows.arena.cacheBytes > this.#cacheBytesMax + this.#bytesOverMax;
+    const overLimit = this.#rows.arena.cacheBytes > this.cacheBytesMax + this.#bytesOverMax;
     if (overLimit) mark("store: fetches wait for memory");
     const readsMax = overLimit ? 1 : FETCH_BATCHES_INFLIGHT_MAX;
     while (this.#reads.length < readsMax && !(overLimit && evicting)) {

@@ -108,7 +108,7 @@ class NodeStore implements Store {
   /** The time spent applying entries since the last flush was requested. */
   #appliedMs = 0;
   #closed = false;
-  readonly #cacheBytesMax: number;
+  #cacheBytesMax: number;
   readonly #memtableBytesMax: number;
   readonly #flushBytes: number;
   readonly #flushAgeMs: number;
@@ -124,6 +124,7 @@ class NodeStore implements Store {
       seeds: [env.random32(), env.random32()],
       headValueBytesMax: options.headValueBytesMax ?? HEAD_VALUE_BYTES_MAX,
       keyIndexBytesMax: options.keyIndexBytesMax ?? KEY_INDEX_BYTES_MAX,
+      spareBytesMax: options.flushBytes ?? FLUSH_BYTES,
       ...(options.blockWords !== undefined && { blockWords: options.blockWords }),
     });
     this.#memtableBytesMax = options.memtableBytesMax ?? MEMTABLE_BYTES_MAX;
@@ -179,6 +180,16 @@ class NodeStore implements Store {
 
   get full(): boolean {
     return this.#rows.arena.unflushedBytes >= this.#memtableBytesMax;
+  }
+
+  get cacheBytes(): number {
+    return this.#rows.arena.cacheBytes;
+  }
+
+  limitCache(bytes: number): void {
+    this.#cacheBytesMax = Math.min(bytes, ROW_CACHE_BYTES_MAX);
+    this.#fetches.cacheBytesMax = this.#cacheBytesMax;
+    if (this.cacheBytes > bytes) this.#env.requestIteration();
   }
 
   get memtableBytes(): number {

@@ -357,13 +357,17 @@ export interface Store {
   appliedFor(ms: number): void;
   /** Must be called every TICK_MS. It drives background work, and starts a flush when the changes are old enough. */
   tick(): void;
+  /** The present size of the row cache. */
+  readonly cacheBytes: number;
+  /** Changes the limit of the row cache. Rows beyond it are evicted over the following event-loop iterations. */
+  limitCache(bytes: number): void;
   readonly stats: StoreStats;
   /** Flushes, then closes the engine. Operations that are queued after that flush never complete. */
   close(done: () => void): void;
 }
 
 export interface StoreOptions {
-  /** The size of the row cache, including its overhead. Pinned rows can exceed it. See ROW_CACHE_BYTES_DEFAULT. */
+  /** The size of the row cache, including its overhead. Pinned rows can exceed it. See `Store.limitCache`. */
   readonly cacheBytesMax: number;
   /**
    * These three default to MEMTABLE_BYTES_MAX, FLUSH_BYTES and FLUSH_AGE_MS. The simulator sets them and the following

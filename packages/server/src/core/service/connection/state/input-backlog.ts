@@ -2,10 +2,6 @@ const KIB = 1024;
 const MIB = 1024 * KIB;
 /** The maximum backlog of one authenticated client. This is the default of Redis' `client-query-buffer-limit`. */
 export const BACKLOG_BYTES_MAX: number = 1024 * MIB;
-/** The maximum for the backlogs of all clients together, on a host with enough memory. */
-const BACKLOGS_BYTES_MAX: number = 2 * BACKLOG_BYTES_MAX;
-/** The largest fraction of the process's memory that backlogs may take. Replies and the row cache need the rest. */
-const BACKLOGS_MEMORY_PART = 0.25;
 /**
  * Any stalled client may have this backlog immediately, outside the node's limit. An unauthenticated client gets no
  * more.
@@ -36,8 +32,8 @@ export class Backlogs<Owner> {
   /** The clients that are stalled and have a backlog. */
   readonly stalled: Set<Owner> = new Set();
 
-  constructor(memoryBytes: number) {
-    this.bytesMax = Math.min(BACKLOGS_BYTES_MAX, Math.floor(memoryBytes * BACKLOGS_MEMORY_PART));
+  constructor(bytesMax: number) {
+    this.bytesMax = bytesMax;
   }
 
   get isFull(): boolean {

@@ -1,4 +1,4 @@
-import { INPUT_BYTES_MAX } from "../../../base/index.ts";
+import { type MemoryBudget, ROOMY_MEMORY_BUDGET } from "../../../base/index.ts";
 import { Access } from "../../../execution/acl/index.ts";
 import type { CommandSpec, Reply } from "../../../execution/commands/index.ts";
 import type { InputBudget } from "../../../execution/resp/index.ts";
@@ -20,10 +20,15 @@ export const isExpensive = ({ name, flags }: CommandSpec, pubsub: PubSub): boole
 
 /** The memory budget for the partial commands of all clients. */
 class SharedInput implements InputBudget {
+  readonly bytesMax: number;
   takenBytes = 0;
 
+  constructor(bytesMax: number) {
+    this.bytesMax = bytesMax;
+  }
+
   reserve(bytes: number): boolean {
-    if (this.takenBytes + bytes > INPUT_BYTES_MAX) return false;
+    if (this.takenBytes + bytes > this.bytesMax) return false;
     this.takenBytes += bytes;
     return true;
   }
@@ -41,7 +46,8 @@ export class SharedState {
   readonly access: Access;
   readonly settings: Settings;
   readonly pubsub: PubSub;
-  readonly input: SharedInput = new SharedInput();
+  readonly budget: MemoryBudget;
+  readonly input: SharedInput;
   readonly backlogs: Backlogs<Client>;
   readonly statistics: CommandStatistics = new CommandStatistics();
   readonly sinceReset: ResetBaseline = new ResetBaseline(this.statistics);
@@ -68,10 +74,12 @@ export class SharedState {
   constructor(node: NodeApi, serverInfo: ServerInfo) {
     this.node = node;
     this.serverInfo = serverInfo;
-    this.backlogs = new Backlogs(serverInfo.memoryLimitBytes ?? serverInfo.memoryBytes);
+    this.budget = serverInfo.budget ?? ROOMY_MEMORY_BUDGET;
+    this.input = new SharedInput(this.budget.inputBytes);
+    this.backlogs = new Backlogs(this.budget.inputBytes);
     this.access = new Access(serverInfo.secrets);
     this.settings = new Settings(serverInfo.directory, serverInfo.debugCommand);
-    this.pubsub = new PubSub(node);
+    this.pubsub = new PubSub(node, this.budget.outputBytes);
     this.slow = new SlowCommands(this.settings, () => serverInfo.wallMs());
     this.timer = new CommandTimer(this.statistics, this.slow, () => serverInfo.uptimeMs());
     this.waits = new ReplicaWaits(node);

@@ -2,6 +2,7 @@ import {
   databaseOf,
   type GroupId,
   hashSlotOf,
+  INPUT_MEMORY_FULL_TEXT,
   inAnySlots,
   isInAnySlots,
   type Slot,
@@ -26,7 +27,7 @@ import { LocalCommandBudget, type Queued } from "./queued.ts";
 /** The memory that a queued argument of a local command takes in addition to its bytes. */
 export const TRANSACTION_ARGUMENT_OVERHEAD_BYTES = 100;
 
-export const INPUT_MEMORY_FULL: ErrorReply = err("the node's memory for client input is full; try again");
+export const INPUT_MEMORY_FULL: ErrorReply = err(INPUT_MEMORY_FULL_TEXT);
 export const TOO_LARGE: ErrorReply = err(
   `the transaction is too large: at most ${TRANSACTION_COMMANDS_MAX} commands and ${TRANSACTION_BYTES_MAX} bytes are allowed`,
 );

@@ -2,7 +2,6 @@ import { expect, test } from "vitest";
 import {
   CHANNEL_BYTES_MAX,
   CONNECTION_OUTPUT_BYTES_MAX,
-  INPUT_BYTES_MAX,
   TRANSACTION_BYTES_MAX,
   TRANSACTION_COMMANDS_MAX,
   TRANSACTION_WATCHED_MAX,
@@ -388,13 +387,13 @@ test("watched keys count against the node's input budget until they are unwatche
   gone.ask("WATCH", key);
   gone.connection.onClose();
   expect(connections.input.takenBytes).toBe(0);
-  connections.input.reserve(INPUT_BYTES_MAX);
+  connections.input.reserve(connections.input.bytesMax);
   expect(client.ask("WATCH", key)).toMatch(/^-ERR the node's memory for client input is full/);
 });
 
 test("idle transactions that hold most of the input budget are evicted, largest first", () => {
   const { connections, client, another, after } = world();
-  const others = INPUT_BYTES_MAX * SCARCITY_THRESHOLD - 30_000;
+  const others = Math.ceil(connections.input.bytesMax * SCARCITY_THRESHOLD) - 30_000;
   connections.input.reserve(others);
   client.ask("MULTI");
   client.ask("SET", "k", "x".repeat(10_000));
@@ -423,7 +422,7 @@ test("idle transactions that hold most of the input budget are evicted, largest 
 test("small transactions are not evicted when other clients use up the input budget", () => {
   const { connections, client, after } = world();
   client.ask("WATCH", "k");
-  connections.input.reserve(INPUT_BYTES_MAX * SCARCITY_THRESHOLD);
+  connections.input.reserve(Math.ceil(connections.input.bytesMax * SCARCITY_THRESHOLD));
   after(CLIENTS_CHECK_MS);
   client.ask("MULTI");
   expect(client.ask("EXEC")).toEqual([]);

@@ -43,9 +43,6 @@ export class Block implements BlockMemory {
   }
 }
 
-/** The limit of the pool of free block memory, which is the size of one flush. */
-const SPARE_WORDS_MAX = FLUSH_BYTES / 4;
-
 /**
  * Allocates blocks and finds them by number. The memory of a freed block is reused, unless replies may still reference
  * it. Allocating new memory for every block would trigger full garbage collections in V8.
@@ -58,9 +55,11 @@ export class Arena {
   readonly #free: number[] = [];
   /** The memory of freed blocks. It is not zeroed. */
   readonly #spare: Int32Array[] = [];
+  readonly #spareWordsMax: number;
   count = 0;
 
-  constructor(words: number) {
+  constructor(words: number, spareBytesMax: number = FLUSH_BYTES) {
+    this.#spareWordsMax = spareBytesMax / 4;
     this.words = words;
   }
 
@@ -105,7 +104,7 @@ export class Arena {
 
   remove(number: number): void {
     const { isShared, words } = this.#blocks[number] as Block;
-    if (!isShared && this.#spare.length * this.words < SPARE_WORDS_MAX) this.#spare.push(words);
+    if (!isShared && this.#spare.length * this.words < this.#spareWordsMax) this.#spare.push(words);
     this.#blocks[number] = undefined;
     this.#memory[number] = undefined;
     this.#free.push(number);

@@ -66,6 +66,8 @@ export interface RowsOptions {
   readonly headValueBytesMax: number;
   /** Beyond this size, the key index keeps no entries for rows that are not in memory. */
   readonly keyIndexBytesMax: number;
+  /** The limit of the pool of free blocks, which should be the size of one flush. Defaults to FLUSH_BYTES. */
+  readonly spareBytesMax?: number;
   /** Tests use small blocks. */
   readonly blockWords?: number;
 }
@@ -103,9 +105,9 @@ export class Rows {
   /** The number of lookups that found their row in memory. */
   hits = 0;
 
-  constructor({ seeds, headValueBytesMax, keyIndexBytesMax, blockWords }: RowsOptions) {
+  constructor({ seeds, headValueBytesMax, keyIndexBytesMax, spareBytesMax, blockWords }: RowsOptions) {
     this.key = new KeyHash(...seeds);
-    const arena = new Arena(blockWords ?? BLOCK_WORDS);
+    const arena = new Arena(blockWords ?? BLOCK_WORDS, spareBytesMax);
     this.arena = new RowArena(arena);
     this.prefetcher = new CachePrefetcher(this.#tables, arena, this.frequencies);
     this.#headValueBytesMax = headValueBytesMax;

@@ -1,0 +1,54 @@
+/** Applies a node's memory budget to the components that `compose.ts` opens. */
+
+import type { MemoryBudget } from "../core/base/index.ts";
+import type { Env } from "../core/env/index.ts";
+import type { RaftCore } from "../core/raft/index.ts";
+import type { Store, StoreOptions } from "../core/storage/store/index.ts";
+import type { LevelEngineOptions, ThreadEngine } from "../platform/leveldb/index.ts";
+import { availableMemory, ThreadHeap } from "../platform/memory.ts";
+import { MemoryController } from "./memory-controller.ts";
+
+const mib = (bytes: number): number => Math.round(bytes / 1024 / 1024);
+
+export const engineLimits = (budget: MemoryBudget): Omit<LevelEngineOptions, "path"> => ({
+  blockCacheBytes: budget.blockCacheBytes,
+  tableCacheBytes: budget.tableCacheBytes,
+  writeBufferBytes: budget.flushBytes / 2,
+});
+
+export const storeLimits = (budget: MemoryBudget): StoreOptions => ({
+  cacheBytesMax: budget.rowCacheBytes,
+  keyIndexBytesMax: budget.keyIndexBytes,
+  flushBytes: budget.flushBytes,
+  memtableBytesMax: budget.memtableBytes,
+  fetchedBytesMax: budget.fetchedBytes,
+});
+
+/** Creates the controller, and logs how the budget is divided. */
+export function controlMemory(
+  budget: MemoryBudget,
+  { log }: Pick<Env, "log">,
+  { engine, store, raft }: { readonly engine: ThreadEngine; readonly store: Store; readonly raft: RaftCore },
+): MemoryController {
+  const controller = new MemoryController(budget, {
+    heap: new ThreadHeap(),
+    engineBytes: engine.memoryBytes,
+    raftBytes: () => raft.counters.heldBytes,
+    rows: () => store,
+    limitRowCache: (bytes) => store.limitCache(bytes),
+  });
+  log("info", `the memory budget is ${mib(budget.totalBytes)} MiB`, {
+    rowCacheMib: mib(controller.rowCacheLimitBytes),
+    memtableMib: mib(budget.memtableBytes),
+    keyIndexMib: mib(budget.keyIndexBytes),
+    tableCacheMib: mib(budget.tableCacheBytes),
+    inputMib: mib(budget.inputBytes),
+    outputMib: mib(budget.outputBytes),
+  });
+  const available = availableMemory().bytes;
+  if (budget.totalBytes > available) {
+    const advice = "the system may kill the node under load. Lower memoryMib or cacheMib, or provide more memory";
+    log("warn", `the memory budget exceeds the ${mib(available)} MiB that this process may use, so ${advice}`);
+  }
+  return controller;
+}

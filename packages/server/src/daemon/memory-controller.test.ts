@@ -1,0 +1,94 @@
+import { expect, test } from "vitest";
+import { MEMORY_BUDGET_BYTES_MIN, memoryBudget } from "../core/base/index.ts";
+import { MemoryController } from "./memory-controller.ts";
+
+const MIB = 1024 * 1024;
+
+/** A node whose row cache is always full, and whose evicted rows are garbage until a collection. */
+class Model {
+  readonly controller: MemoryController;
+  otherBytes = 30 * MIB;
+  engineBytes = 20 * MIB;
+  garbageBytes = 0;
+  cacheBytes = 0;
+
+  constructor(totalMib: number, cacheMib?: number) {
+    this.controller = new MemoryController(memoryBudget(totalMib * MIB, cacheMib && cacheMib * MIB), {
+      heap: {
+        bytes: () => this.heapBytes,
+        collect: () => {
+          this.garbageBytes = 0;
+        },
+      },
+      engineBytes: () => this.engineBytes,
+      raftBytes: () => 0,
+      rows: () => ({ cacheBytes: this.cacheBytes, memtableBytes: 0 }),
+      limitRowCache: (bytes) => {
+        this.garbageBytes += Math.max(0, this.cacheBytes - bytes);
+        this.cacheBytes = bytes;
+      },
+    });
+  }
+
+  get heapBytes(): number {
+    return this.otherBytes + this.cacheBytes + this.garbageBytes;
+  }
+
+  /** Runs ticks that each produce this much garbage. Returns the peak of the heap and the engine together. */
+  run(ticks: number, garbageMib: number): number {
+    let peak = 0;
+    for (let tick = 0; tick < ticks; tick += 1) {
+      this.garbageBytes += garbageMib * MIB;
+      peak = Math.max(peak, this.heapBytes + this.engineBytes);
+      this.controller.tick();
+    }
+    return peak;
+  }
+}
+
+test("an idle node gives most of its budget to the row cache, and forces no collection", () => {
+  const node = new Model(4_096);
+  node.run(100, 0);
+  expect(node.cacheBytes).toBeGreaterThan(2_800 * MIB);
+  expect(node.controller.forcedCollections).toBe(0);
+  expect(new Model(4_096, 8).cacheBytes).toBe(8 * MIB);
+});
+
+test("garbage is collected within the budget, and costs the row cache little", () => {
+  const node = new Model(1_024);
+  const full = node.cacheBytes;
+  expect(node.run(1_000, 5)).toBeLessThan(800 * MIB);
+  expect(node.cacheBytes).toBeGreaterThan(full - 10 * MIB);
+  expect(node.controller.forcedCollections).toBeLessThan(50);
+});
+
+test("the row cache yields to clients and the engine, and takes the clients' memory back", () => {
+  const node = new Model(1_024);
+  const full = node.cacheBytes;
+  node.otherBytes += 200 * MIB;
+  node.engineBytes += 100 * MIB;
+  node.run(60, 2);
+  expect(node.run(100, 2)).toBeLessThan(800 * MIB);
+  expect(node.cacheBytes).toBeLessThanOrEqual(full - 300 * MIB);
+  node.otherBytes -= 200 * MIB;
+  node.garbageBytes = 0;
+  node.run(1, 0);
+  expect(node.cacheBytes).toBe(full - 100 * MIB);
+});
+
+test("a node that is over its budget keeps a small row cache, and does not collect on every tick", () => {
+  const node = new Model(512);
+  node.otherBytes = 1_024 * MIB;
+  node.run(100, 0);
+  expect(node.cacheBytes).toBe(16 * MIB);
+  expect(node.controller.forcedCollections).toBe(1);
+});
+
+test("the limits that can be reached at once fit into every budget", () => {
+  for (let total = MEMORY_BUDGET_BYTES_MIN; total < 2 ** 40; total *= 1.25) {
+    const { inputBytes, outputBytes, keyIndexBytes, tableCacheBytes } = memoryBudget(total);
+    expect(inputBytes + outputBytes + keyIndexBytes + tableCacheBytes).toBeLessThan(0.75 * total - 160 * MIB);
+    // The largest command of format level 2 fits twice, as it must for MULTI.
+    expect(inputBytes).toBeGreaterThan(17 * MIB);
+  }
+});
