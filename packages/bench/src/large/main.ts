@@ -1,0 +1,143 @@
+/**
+ * Measures one node whose data is much larger than its memory budget: reads, writes, a restart and resident memory.
+ *
+ *   npm run bench -- large [--gb 20] [--memory-mib 4096] [--data DIR]
+ *
+ * The keys have 25 bytes and the values 2,000. A directory given with --data is kept, and a later run with the same
+ * --gb reuses it. The report has CPU time and bytes per operation instead of rates, because those change little when
+ * other programs compete for the host. Bytes are counted at system calls, whether or not the page cache serves them.
+ * It runs only on Linux.
+ */
+
+import { existsSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
+import { parseArgs } from "node:util";
+import { LauncherCluster, memoryMib } from "@sherd/testkit";
+import { wholeNumber } from "../options.ts";
+import { pipeline } from "../pipeline.ts";
+import { firstReplyMs } from "../restart/pipeline.ts";
+import { bulkLoad } from "./bulk-load.ts";
+import { SortedDataSet, VALUE_BYTES } from "./data-set.ts";
+
+const { values } = parseArgs({
+  options: {
+    gb: { type: "string", default: "20" },
+    "memory-mib": { type: "string", default: "4096" },
+    data: { type: "string" },
+  },
+});
+
+const READS = 50_000;
+const WRITES = 150_000;
+/** A node begins to load its key index, and to compact, 10 seconds after its start. */
+const BACKGROUND_WORK_AFTER_MS = 12_000;
+/** Background work has ended when the node reads less than QUIET_BYTES in this time. */
+const QUIET_MS = 5_000;
+const QUIET_BYTES = 1_000_000;
+
+interface Usage {
+  readonly cpuSeconds: number;
+  readonly readBytes: number;
+  readonly writtenBytes: number;
+}
+const NO_USAGE: Usage = { cpuSeconds: 0, readBytes: 0, writtenBytes: 0 };
+
+const set = new SortedDataSet(Math.round((wholeNumber("gb", values.gb, 1) * 1e9) / VALUE_BYTES));
+const extraArgs = ["--shards", "1", "--memory-mib", values["memory-mib"]];
+const isLoaded = values.data !== undefined && existsSync(join(values.data, "cluster"));
+const data = values.data ?? mkdtempSync(join(tmpdir(), "sherd-large-"));
+try {
+  if (!isLoaded) await load();
+  const cluster = await LauncherCluster.start({ data, nodes: 1, extraArgs });
+  try {
+    await measure(cluster);
+  } finally {
+    await cluster.stop();
+  }
+} finally {
+  if (values.data === undefined) rmSync(data, { recursive: true });
+}
+
+async function load(): Promise<void> {
+  const empty = await LauncherCluster.start({ data, nodes: 1, extraArgs });
+  await empty.stop();
+  bulkLoad(join(empty.directory(1), "store"), set);
+}
+
+async function measure(cluster: LauncherCluster): Promise<void> {
+  const port = cluster.respPort;
+  let before = NO_USAGE;
+  const report = (phase: string, operations?: number): void => {
+    const now = usageOf(cluster);
+    const of = (field: keyof Usage): number => (now[field] - before[field]) / (operations ?? 1);
+    const cost =
+      operations === undefined
+        ? `${of("cpuSeconds").toFixed(1)} s of CPU, ${(of("readBytes") / 2 ** 20).toFixed(0)} MiB read`
+        : `${(of("cpuSeconds") * 1e6).toFixed(0)} us of CPU, ${(of("readBytes") / 1024).toFixed(1)} KiB read, ${(of("writtenBytes") / 1024).toFixed(1)} KiB written`;
+    const [resident, peak] = (["VmRSS", "VmHWM"] as const).map((field) =>
+      memoryMib(cluster.processId(1), field).toFixed(0),
+    );
+    process.stdout.write(`${phase.padEnd(28)} ${cost}; RSS ${resident} MiB, peak ${peak} MiB\n`);
+    before = now;
+  };
+  await readRandomly(port, 1);
+  report("start, to the first read");
+  await sleep(BACKGROUND_WORK_AFTER_MS);
+  await backgroundWorkEnded(cluster);
+  report("loading the key index");
+  await readRandomly(port, READS);
+  report("first random reads, each", READS);
+  await readRandomly(port, READS);
+  report("further random reads, each", READS);
+  await writeRandomly(port, WRITES);
+  await backgroundWorkEnded(cluster);
+  report("random writes, each", WRITES);
+  // These writes are not flushed yet when the node is killed.
+  await writeRandomly(port, 5_000);
+  process.kill(cluster.processId(1), "SIGKILL");
+  await firstReplyMs(port, ["SET", set.key(0), set.value(0)], 0);
+  await readRandomly(port, 1);
+  before = NO_USAGE;
+  report("kill -9, to the first write");
+}
+
+function usageOf(cluster: LauncherCluster): Usage {
+  const io = readFileSync(`/proc/${cluster.processId(1)}/io`, "utf8");
+  const field = (name: string): number => Number(new RegExp(`^${name}: (\\d+)`, "m").exec(io)?.[1]);
+  return { cpuSeconds: cluster.cpuSeconds(), readBytes: field("rchar"), writtenBytes: field("wchar") };
+}
+
+async function backgroundWorkEnded(cluster: LauncherCluster): Promise<void> {
+  for (;;) {
+    const { readBytes } = usageOf(cluster);
+    await sleep(QUIET_MS);
+    if (usageOf(cluster).readBytes - readBytes < QUIET_BYTES) return;
+  }
+}
+
+function randomKeys(count: number): (at: number) => number {
+  const chosen = Array.from({ length: count }, () => Math.floor(Math.random() * set.keys));
+  return (at) => chosen[at] as number;
+}
+
+function readRandomly(port: number, count: number): Promise<number> {
+  const chosen = randomKeys(count);
+  return pipeline(
+    port,
+    count,
+    (connection, at, done) => connection.send(["GET", set.key(chosen(at))], done),
+    (reply, at) => reply instanceof Uint8Array && Buffer.compare(reply, set.value(chosen(at))) === 0,
+  );
+}
+
+function writeRandomly(port: number, count: number): Promise<number> {
+  const chosen = randomKeys(count);
+  return pipeline(
+    port,
+    count,
+    (connection, at, done) => connection.send(["SET", set.key(chosen(at)), set.value(chosen(at))], done),
+    (reply) => reply === "OK",
+  );
+}
