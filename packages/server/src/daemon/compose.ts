@@ -144,14 +144,7 @@ async function openParts(given: NodeConfig, cleanup: CleanupStack): Promise<Part
       `The write-ahead log of ${config.name} is missing: ${join(config.dataDirectory, "log")}.`,
     );
   }
-  const raft = createRaftCore(
-    readFileSync(WASM),
-    { ...RAFT_CORE_OPTIONS, nodeBytesMax: config.budget.raftBytes },
-    {
-      random: () => env.random32(),
-      log: envOf("raft", env).log,
-    },
-  );
+  const raft = openRaftCore(env, config.budget);
   const { peers, node } = await openNodeOn({
     config,
     env,
@@ -171,6 +164,11 @@ async function openParts(given: NodeConfig, cleanup: CleanupStack): Promise<Part
   if (!bootstrapped) node.components.bootstrapBarrier.whenOpen(() => disk.writeFile(BOOTSTRAPPED, new Uint8Array(0)));
   const memory = controlMemory(config.budget, envOf("node", env), { engine, store, raft });
   return { config, env, scheduler, tls, disk, network, log, store, raft, peers, node, memory };
+}
+
+function openRaftCore(env: Env, { raftBytes }: MemoryBudget): RaftCore {
+  const options = { ...RAFT_CORE_OPTIONS, nodeBytesMax: raftBytes };
+  return createRaftCore(readFileSync(WASM), options, { random: () => env.random32(), log: envOf("raft", env).log });
 }
 
 /**

@@ -42,7 +42,7 @@ export class ThreadHeap implements Heap {
   }
 
   collect(): void {
-    this.#gc ??= globalThis.gc ?? exposedCollector();
+    this.#gc ??= globalThis.gc === undefined ? exposedCollector() : () => globalThis.gc?.();
     this.#gc();
     this.#counted = Number.NEGATIVE_INFINITY;
   }
