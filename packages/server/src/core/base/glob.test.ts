@@ -70,3 +70,22 @@ test.skipIf(version === undefined)("patterns match what they match in Redis", as
   };
   await fc.assert(fc.asyncProperty(pattern, check), { numRuns: 2_000 });
 });
+
+test("long parts match long texts as a direct search does, in far fewer steps", () => {
+  const tokens = fc.array(fc.constantFrom("a", "a", "a", "a", "?", "[ab]", "[^b]"), {
+    minLength: 33,
+    maxLength: 70,
+    size: "max",
+  });
+  const runs = fc.array(fc.integer({ min: 20, max: 60 }), { minLength: 50, maxLength: 50 });
+  fc.assert(
+    fc.property(tokens, tokens, runs, (one, other, lengths) => {
+      const pattern = `*${one.join("")}b*${other.join("")}*a`;
+      const text = lengths.map((length) => "a".repeat(length)).join("b");
+      expect(new Glob(pattern).matches(text)).toBe(new Glob(pattern, true).matches(text));
+    }),
+  );
+  const worst = new Glob(`*${"a".repeat(8_192)}b*`);
+  expect(worst.matches("a".repeat(16_384))).toBe(false);
+  expect(worst.steps).toBeLessThan(5_000_000);
+});

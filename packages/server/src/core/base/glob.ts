@@ -10,6 +10,10 @@ const CARET = 0x5e;
 const DASH = 0x2d;
 const BACKSLASH = 0x5c;
 
+/** A longer part is searched for in a longer text with `ShiftAnd`. Keys below format level 3 are never that long. */
+const DIRECT_PART_TOKENS_MAX = 32;
+const DIRECT_TEXT_LENGTH_MAX = 1_024;
+
 /**
  * A Redis glob pattern, as used by KEYS, SCAN MATCH, PSUBSCRIBE and ACL rules. It supports `*`, `?`, `[a-z]`, `[^a]`,
  * and `\` as the escape character.
@@ -29,9 +33,15 @@ export class Glob {
   readonly #parts: readonly (readonly Token[])[];
   readonly #lengthMin: number;
   readonly #matchesEmpty: boolean;
+  readonly #isDirect: boolean;
+  readonly #searches: Map<readonly Token[], ShiftAnd> = new Map();
 
-  /** The pattern and all texts to match must be latin1 strings, with one character per byte. */
-  constructor(pattern: string) {
+  /**
+   * The pattern and all texts to match must be latin1 strings, with one character per byte. With `isDirect`, `steps`
+   * has the values that format level 2 fixes also for long texts.
+   */
+  constructor(pattern: string, isDirect = false) {
+    this.#isDirect = isDirect;
     const parts = partsOf(pattern);
     this.#lengthMin = parts.reduce((sum, part) => sum + part.length, 0);
     this.#head = parts.shift() as Token[];
@@ -54,11 +64,21 @@ export class Glob {
     let at = this.#head.length;
     for (const part of this.#parts) {
       const last = end - part.length;
-      while (at <= last && !this.#isAt(part, text, at)) at += 1;
+      if (part.length > DIRECT_PART_TOKENS_MAX && length > DIRECT_TEXT_LENGTH_MAX && !this.#isDirect) {
+        at = this.#search(part, text, at, end);
+      } else while (at <= last && !this.#isAt(part, text, at)) at += 1;
       if (at > last) return false;
       at += part.length;
     }
     return true;
+  }
+
+  #search(part: readonly Token[], text: string, from: number, end: number): number {
+    const search = this.#searches.get(part) ?? new ShiftAnd(part);
+    this.#searches.set(part, search);
+    const at = search.indexIn(text, from, end);
+    this.steps += (Math.min(end, at + part.length) - from) * search.words;
+    return at;
   }
 
   #isAt(part: readonly Token[], text: string, from: number): boolean {
@@ -69,6 +89,52 @@ export class Glob {
       if (token !== byte && token !== ANY && (typeof token === "number" || !token.has(byte))) return false;
     }
     return true;
+  }
+}
+
+/**
+ * Bit-parallel search (Baeza-Yates and Gonnet 1992), which compares 32 positions of a part in one step. A direct search
+ * for a long part in one long key could take a third of a second.
+ */
+class ShiftAnd {
+  readonly words: number;
+  readonly #length: number;
+  /** For each byte, the positions of the part that accept it. */
+  readonly #masks: Int32Array;
+
+  constructor(part: readonly Token[]) {
+    const words = Math.ceil(part.length / 32);
+    const masks = new Int32Array(256 * words);
+    const accept = (byte: number, at: number): void => {
+      const word = byte * words + (at >> 5);
+      masks[word] = (masks[word] as number) | (1 << at);
+    };
+    for (const [at, token] of part.entries()) {
+      if (token === ANY) for (let byte = 0; byte <= 0xff; byte += 1) accept(byte, at);
+      else if (typeof token === "number") accept(token, at);
+      else for (const byte of token) accept(byte, at);
+    }
+    this.words = words;
+    this.#length = part.length;
+    this.#masks = masks;
+  }
+
+  /** Returns the start of the first match in `text[from, end)`, or `end` if there is none. */
+  indexIn(text: string, from: number, end: number): number {
+    const { words } = this;
+    // Bit n is set if the first n + 1 positions of the part match the text that ends at the current byte.
+    const state = new Int32Array(words);
+    const lastBit = 1 << (this.#length - 1);
+    for (let at = from; at < end; at += 1) {
+      const mask = text.charCodeAt(at) * words;
+      for (let word = 0, carry = 1; word < words; word += 1) {
+        const bits = state[word] as number;
+        state[word] = ((bits << 1) | carry) & (this.#masks[mask + word] as number);
+        carry = bits >>> 31;
+      }
+      if (((state[words - 1] as number) & lastBit) !== 0) return at + 1 - this.#length;
+    }
+    return end;
   }
 }
 

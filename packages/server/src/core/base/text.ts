@@ -26,6 +26,22 @@ export function latin1Bytes(text: string): Uint8Array<ArrayBuffer> {
   return bytes;
 }
 
+/** V8 hashes a string of 16,384 characters or more by its length alone. This leaves room for a short prefix. */
+const HASHED_LENGTH_MAX = 16_000;
+
+/**
+ * Returns a string that identifies a latin1 key in a Map. The longest keys are packed into two bytes per character,
+ * because they would all collide, and filling the Map would take quadratic time.
+ */
+export function mapKeyOf(key: string): string {
+  if (key.length <= HASHED_LENGTH_MAX) return key;
+  const units = new Uint16Array(1 + Math.ceil(key.length / 2));
+  // No latin1 string starts with such a character.
+  units[0] = 0x200 + (key.length % 2);
+  for (let at = 0; at < key.length; at += 2) units[1 + at / 2] = key.charCodeAt(at) | (key.charCodeAt(at + 1) << 8);
+  return String.fromCharCode.apply(null, units as unknown as number[]);
+}
+
 const encoder = new TextEncoder();
 const decoder = new TextDecoder();
 

@@ -52,6 +52,13 @@ export { AsyncReply, type NodeHandler, type NodeHandlers } from "./node-handler.
 export { Overlay } from "./overlay.ts";
 export { Packed } from "./packed.ts";
 export { array, bulk, bulkText, integer, mapOf, replyBytes, verbatim } from "./replies.ts";
+export {
+  argumentTooLong,
+  commandTooLong,
+  largeCommandRefusalOf,
+  sizeRefusalOf,
+  tooManyArguments,
+} from "./request-size.ts";
 export { closeSession, once, openSession } from "./sessions.ts";
 export { isDivisible, slotFor, slotOfKey } from "./slots.ts";
 export { entriesReady, servesAllWaiters } from "./streams/blocking.ts";

@@ -2,10 +2,10 @@ import {
   ByteReader,
   ByteWriter,
   DATABASES,
+  REQUEST_LIMITS,
+  type RequestLimits,
   ShortInput,
-  TRANSACTION_BYTES_MAX,
-  TRANSACTION_COMMANDS_MAX,
-  TRANSACTION_WATCHED_MAX,
+  u32At,
 } from "../../base/index.ts";
 import type { CommandSpec, QueuedCommand, TransactionBody, TransactionCosts } from "./types.ts";
 import { lastKey } from "./validate.ts";
@@ -25,6 +25,9 @@ const VERSION_DATABASES = 2;
 const VERSION_EXPIRY = 3;
 const BLOCK_HEADER_BYTES = 4;
 const COMMAND_HEADER_BYTES = 6;
+const WATCHED_HEADER_BYTES = 12;
+/** The version, the two counts and the deadline. */
+const FIXED_BYTES = 17;
 
 /** A watched key and the version that its row had at the time of WATCH. */
 export interface Watched {
@@ -46,6 +49,11 @@ export class TransactionEncoder {
   readonly #commands: ByteWriter = new ByteWriter(256);
   /** The database of each command. */
   readonly #databases: number[] = [];
+  readonly #limits: RequestLimits;
+
+  constructor(limits: RequestLimits = REQUEST_LIMITS) {
+    this.#limits = limits;
+  }
 
   get count(): number {
     return this.#databases.length;
@@ -59,7 +67,8 @@ export class TransactionEncoder {
   add(opcode: number, args: readonly Uint8Array[], database = 0): boolean {
     let bytes = COMMAND_HEADER_BYTES;
     for (const arg of args) bytes += BLOCK_HEADER_BYTES + arg.length;
-    if (this.count >= TRANSACTION_COMMANDS_MAX || this.bytes + bytes > TRANSACTION_BYTES_MAX) return false;
+    const { transactionCommandsMax, transactionBytesMax } = this.#limits;
+    if (this.count >= transactionCommandsMax || this.bytes + bytes > transactionBytesMax) return false;
     const out = this.#commands;
     out.u16(opcode);
     out.u32(args.length);
@@ -72,7 +81,9 @@ export class TransactionEncoder {
   finish(watched: readonly Watched[], watchedUntilMs = 0): Uint8Array {
     const databases = [...watched.map(({ database = 0 }) => database), ...this.#databases];
     const isMixed = databases.some((database) => database !== databases[0]);
-    const out = new ByteWriter(64 + this.bytes);
+    const watchedBytes = watched.reduce((sum, { key }) => sum + key.length + WATCHED_HEADER_BYTES, 0);
+    // The buffer never has to grow, and is not copied again.
+    const out = new ByteWriter(FIXED_BYTES + watchedBytes + this.bytes + databases.length);
     const format = watchedUntilMs > 0 ? VERSION_EXPIRY : isMixed ? VERSION_DATABASES : VERSION;
     out.u8(format);
     out.u32(watched.length);
@@ -84,9 +95,12 @@ export class TransactionEncoder {
     out.bytes(this.#commands.view());
     if (format >= VERSION_DATABASES) for (const database of databases) out.u8(database);
     if (format === VERSION_EXPIRY) out.u64(watchedUntilMs);
-    return out.copy();
+    return out.view();
   }
 }
+
+/** Returns the number of watched keys in a valid transaction. */
+export const watchedCountOf = (bytes: Uint8Array): number => u32At(bytes, 1);
 
 /**
  * Decodes a transaction, whose keys and arguments are views of `bytes`. Returns undefined if the input is malformed or
@@ -104,7 +118,8 @@ export function decodeTransaction(
     for (let left = input.u32(); left > 0; left -= 1) watched.push({ key: input.block(), version: input.u64() });
     const count = input.u32();
     const { at } = input;
-    if (watched.length > TRANSACTION_WATCHED_MAX || count > TRANSACTION_COMMANDS_MAX) return undefined;
+    if (watched.length > REQUEST_LIMITS.watchedKeysMax || count > REQUEST_LIMITS.transactionCommandsMax)
+      return undefined;
     for (let left = count; left > 0; left -= 1) {
       if (commandOf(input.u16()) === undefined) return undefined;
       for (let more = input.u32(); more > 0; more -= 1) input.skip(input.u32());

@@ -1,11 +1,4 @@
-import {
-  ByteReader,
-  ByteWriter,
-  KEY_PAGE_KEYS_MAX,
-  PATTERN_BYTES_MAX,
-  SLOT_COUNT,
-  type Slot,
-} from "../../base/index.ts";
+import { ByteReader, ByteWriter, KEY_PAGE_KEYS_MAX, REQUEST_LIMITS, SLOT_COUNT, type Slot } from "../../base/index.ts";
 import { RowKind } from "../../storage/store/index.ts";
 import {
   array,
@@ -90,7 +83,7 @@ export function encodeKeyPageRequest({ place, toSlot, keysMax, pattern }: KeyPag
 export function decodeKeyPageRequest(args: readonly Uint8Array[]): KeyPageRequest | undefined {
   const [fields, pattern] = args;
   if (fields?.length !== REQUEST_BYTES || args.length > 2) return undefined;
-  if (pattern !== undefined && pattern.length > PATTERN_BYTES_MAX) return undefined;
+  if (pattern !== undefined && pattern.length > REQUEST_LIMITS.patternBytesMax) return undefined;
   const input = new ByteReader(fields);
   const place = input.u32() + input.u16() * TWO_32;
   const toSlot = input.u16() as Slot;

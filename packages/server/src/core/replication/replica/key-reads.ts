@@ -4,6 +4,7 @@ import {
   Glob,
   hashSlotOf,
   inDatabase,
+  KEY_BYTES_MAX,
   KEY_PAGE_KEYS_MAX,
   latin1,
   latin1Bytes,
@@ -29,6 +30,8 @@ import type { NodeServices, Request } from "./types.ts";
 
 /** The pattern matching steps that one read may take. A pathological pattern ends the page early. */
 export const MATCH_STEPS_MAX = 500_000;
+/** A reply ends after keys of this total size. The keys of a small slot fit, whatever their length. */
+const REPLY_KEYS_BYTES_MAX = SMALL_SLOT_KEYS * KEY_BYTES_MAX;
 /** RANDOMKEY skips at most this many keys of a slot, so in a larger slot it chooses among the first ones. */
 const RANDOM_KEY_STEPS_MAX = 10_000;
 
@@ -143,12 +146,14 @@ export class KeyReads {
     const end = leaves ? { slot: upTo.slot, key: undefined } : upTo;
     const glob = request.pattern === undefined ? undefined : new Glob(latin1(request.pattern));
     const taken: Uint8Array[] = [];
+    let takenBytes = 0;
     let undecided = false;
     for (const [at, { key, expiresAtMs }] of keys.entries()) {
-      const tired = glob !== undefined && glob.steps >= MATCH_STEPS_MAX;
+      const tired = takenBytes >= REPLY_KEYS_BYTES_MAX || (glob !== undefined && glob.steps >= MATCH_STEPS_MAX);
       const next = at >= request.keysMax || tired ? this.#endBefore(database, keys, at, tired) : undefined;
       if (next !== undefined) return { keys: taken, examined: at, next, undecided };
       if (glob?.matches(key) === false) continue;
+      takenBytes += key.length;
       if (expiresAtMs === 0 || expiresAtMs > clockMs) taken.push(latin1Bytes(key));
       else if (expiresAtMs > logTimeMs) undecided = true;
     }

@@ -1,4 +1,4 @@
-import { databaseOf, hashSlotOf, inDatabase } from "../../base/index.ts";
+import { databaseOf, hashSlotOf, inDatabase, KEY_BYTES_MAX } from "../../base/index.ts";
 import type { Engine, Env } from "../../env/index.ts";
 import { corruptionError } from "./corruption.ts";
 import { expiryName, RowClass, type RowCodec, readExpiry, rowKey, SYSTEM_SLOT } from "./layout.ts";
@@ -8,8 +8,8 @@ import type { MemoryKeyspace } from "./memory-keyspace.ts";
 import { successor } from "./range-reader.ts";
 import type { Expiry, ExpiryKind } from "./types.ts";
 
-/** The byte limit of one engine read. It is enough for a full result of the longest keys. */
-const PAGE_BYTES_MAX = 1 << 20;
+/** An upper bound on the size of a row of the index. A read must end at its row limit, or keys would be missed. */
+const ROW_BYTES_MAX = KEY_BYTES_MAX + 64;
 
 /** Implements `Store.findExpired` by range reads of the expiry index rows, which each flush maintains. */
 export class ExpiryIndex {
@@ -61,7 +61,7 @@ export class ExpiryIndex {
         ? rowOf(expiryName(from, 0, ""))
         : keyAfter(from, database.number, (expiresAtMs, slot, key) => rowOf(expiryName(expiresAtMs, slot, key)));
     const to = rowOf(expiryName(untilMs + 1, 0, ""));
-    const limits = { rowsMax: keysMax, bytesMax: PAGE_BYTES_MAX, values: true };
+    const limits = { rowsMax: keysMax, bytesMax: keysMax * ROW_BYTES_MAX, values: true };
     const { corruptionCount } = lifecycle;
     this.#engine.range({ from: begin, to, ...limits }, ({ rows, damage }) => {
       if (lifecycle.state !== "live") return;

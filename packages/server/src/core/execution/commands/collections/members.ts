@@ -74,7 +74,7 @@ export function scanMembers(
   const { cursor, pattern, count } = scanOptions(args);
   const found = new ReplyItems();
   if (value === undefined || tree === undefined || cursor >= CURSOR_END) return array([bulkText("0"), array([])]);
-  const glob = pattern === undefined ? undefined : new Glob(latin1(pattern));
+  const glob = pattern === undefined ? undefined : new Glob(latin1(pattern), true);
   tree.seek(cursorKey(cursor), new Uint8Array(0));
   let exists = tree.moveToElement();
   let last = -1;
@@ -99,7 +99,7 @@ export function scanWhole(
 ): Reply {
   const { pattern } = scanOptions(args);
   const found = new ReplyItems();
-  const glob = pattern === undefined ? undefined : new Glob(latin1(pattern));
+  const glob = pattern === undefined ? undefined : new Glob(latin1(pattern), true);
   for (let exists = tree?.seekAt(0); tree !== undefined && exists; exists = tree.next()) {
     if (glob === undefined || glob.matches(latin1(tree.tail))) visit(tree, found);
   }

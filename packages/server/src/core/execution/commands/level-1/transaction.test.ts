@@ -1,9 +1,9 @@
 import { expect, test } from "vitest";
 import {
   LEVEL_1,
+  LEVEL_2_REQUEST_LIMITS,
   latin1Bytes,
   slot,
-  TRANSACTION_COMMANDS_MAX,
   TRANSACTION_WORK_MAX,
   VALUE_BYTES_MAX,
 } from "../../../base/index.ts";
@@ -86,7 +86,10 @@ test("work: parts of large values cost nothing, and as many commands as there ma
   const rows = new OldRows();
   rows.run("set", "k", new Uint8Array(VALUE_BYTES_MAX));
   for (const line of ["getbit k 9", "getrange k 5 6", "bitfield_ro k get u8 3", "incr n"]) {
-    const reply = exec(rows, ["set c 1", ...Array.from({ length: TRANSACTION_COMMANDS_MAX - 1 }, () => line)]) as Reply;
+    const reply = exec(rows, [
+      "set c 1",
+      ...Array.from({ length: LEVEL_2_REQUEST_LIMITS.transactionCommandsMax - 1 }, () => line),
+    ]) as Reply;
     expect(reply.type, line).toBe("array");
   }
 });
@@ -94,7 +97,7 @@ test("work: parts of large values cost nothing, and as many commands as there ma
 test("work: ordinary transactions of the largest size are allowed", () => {
   const keys = (from: number): string =>
     Array.from({ length: (COMMAND_ARGS_MAX - 2) / 2 }, (_, n) => `k${from + n} v`).join(" ");
-  const sets = Array.from({ length: TRANSACTION_COMMANDS_MAX }, (_, n) => `set k${n} v ex 100`);
+  const sets = Array.from({ length: LEVEL_2_REQUEST_LIMITS.transactionCommandsMax }, (_, n) => `set k${n} v ex 100`);
   for (const lines of [[`mset ${keys(0)}`, `mset ${keys(10_000)}`], sets]) {
     expect((exec(new OldRows(), lines) as Reply).type).toBe("array");
   }

@@ -125,9 +125,9 @@ export class RowArena {
     const expiryHigh = Math.floor(expiresAtMs / 2 ** 32);
     const versionHigh = Math.floor(version / 2 ** 32);
     words[at + At.tag] = tag;
-    words[at + At.flags] = slot | (kind << 14) | flags | (external ? Flag.external : 0);
+    words[at + At.flags] = slot | (kind << 14) | flags | (external ? Flag.external : 0) | ((length >> 11) << 28);
     words[at + At.length] = payload.length;
-    words[at + At.keyLength] = length | (expiryHigh << 11);
+    words[at + At.keyLength] = (length & 0x7ff) | (expiryHigh << 11);
     words[at + At.expiry] = expiresAtMs - expiryHigh * 2 ** 32;
     words[at + At.version] = version - versionHigh * 2 ** 32;
     words[at + At.versionHigh] = versionHigh | (capacityBytes > 0 ? capacityBits(bodyWords) : 0);

@@ -12,9 +12,9 @@ export interface BlockMemory {
  * The layout of a row in an arena block, in 32-bit words:
  *
  *   0  tag
- *   1  slot (14 bits), kind (8 bits), flags
+ *   1  slot (14 bits), kind (8 bits), flags (6 bits), upper 4 bits of the key length
  *   2  payload length
- *   3  key length (11 bits), upper 21 bits of the expiry
+ *   3  lower 11 bits of the key length, upper 21 bits of the expiry
  *   4  lower 32 bits of the expiry
  *   5  lower 32 bits of the version
  *   6  upper 21 bits of the version, payload capacity in words (11 bits; 0 if it equals the length)
@@ -64,7 +64,8 @@ export const DELETED = 0;
 export const slotIn = (flags: number): number => flags & 0x3fff;
 export const kindIn = (flags: number): number => (flags >>> 14) & 0xff;
 
-export const keyBytesAt = (words: Int32Array, at: number): number => (words[at + At.keyLength] as number) & 0x7ff;
+export const keyBytesAt = (words: Int32Array, at: number): number =>
+  ((words[at + At.keyLength] as number) & 0x7ff) | (((words[at + At.flags] as number) >>> 28) << 11);
 
 export const payloadAt = (words: Int32Array, at: number): number =>
   at + HEAD_WORDS + ((keyBytesAt(words, at) + 3) >> 2);

@@ -1,0 +1,63 @@
+import { LEVEL_3, type Level } from "./level.ts";
+import { COMMAND_BYTES_MAX, KEY_BYTES_MAX, PATTERN_BYTES_MAX, VALUE_BYTES_MAX } from "./limits.ts";
+
+const KIB = 1024;
+const MIB = 1024 * KIB;
+
+/** The limits on what a client may send. They depend on the format level, because older releases must cope with it. */
+export interface RequestLimits {
+  /** The arguments of one command, including its name. */
+  readonly argumentsMax: number;
+  readonly argumentBytesMax: number;
+  /** The size of one command in RESP. */
+  readonly commandBytesMax: number;
+  /** The length of a key, a channel name or a channel pattern. */
+  readonly keyBytesMax: number;
+  /** The length of the pattern of KEYS or SCAN. */
+  readonly patternBytesMax: number;
+  /** The commands between MULTI and EXEC. */
+  readonly transactionCommandsMax: number;
+  /** The encoded size of the queued commands and the watched keys. */
+  readonly transactionBytesMax: number;
+  /** The keys that the queued commands name, including repeats. */
+  readonly transactionKeysMax: number;
+  readonly watchedKeysMax: number;
+}
+
+/** The limits of format levels 1 and 2, at which a command has to fit into one entry. They are frozen. */
+export const LEVEL_2_REQUEST_LIMITS: RequestLimits = {
+  argumentsMax: 16_384,
+  argumentBytesMax: VALUE_BYTES_MAX,
+  commandBytesMax: COMMAND_BYTES_MAX,
+  keyBytesMax: 1 * KIB,
+  patternBytesMax: PATTERN_BYTES_MAX,
+  transactionCommandsMax: 16_384,
+  transactionBytesMax: COMMAND_BYTES_MAX - 1 * KIB,
+  // The limit on bytes is reached first.
+  transactionKeysMax: COMMAND_BYTES_MAX,
+  watchedKeysMax: 1_024,
+};
+
+/**
+ * The limits from format level 3 on. Every replica holds a command in memory and applies it in one step, which takes a
+ * few seconds at these sizes. Each limit leaves room for what comes with 2^20 elements or with 128 MiB of data: a key,
+ * options and the lengths of the arguments.
+ */
+export const REQUEST_LIMITS: RequestLimits = {
+  argumentsMax: 1_100_000,
+  argumentBytesMax: 128 * MIB,
+  commandBytesMax: 144 * MIB,
+  keyBytesMax: KEY_BYTES_MAX,
+  // A pattern can escape every byte of a key.
+  patternBytesMax: 2 * KEY_BYTES_MAX,
+  transactionCommandsMax: 500_000,
+  transactionBytesMax: 144 * MIB,
+  transactionKeysMax: 1_100_000,
+  watchedKeysMax: 250_000,
+};
+
+export const requestLimitsAt = (level: Level): RequestLimits =>
+  level >= LEVEL_3 ? REQUEST_LIMITS : LEVEL_2_REQUEST_LIMITS;
+
+/** The memory that a parsed argument takes in addition to its bytes. */
+export const ARGUMENT_OVERHEAD_BYTES = 100;

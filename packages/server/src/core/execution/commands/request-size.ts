@@ -1,0 +1,37 @@
+import { encodedBytesOf, LEVEL_2_REQUEST_LIMITS, type RequestLimits } from "../../base/index.ts";
+import { type ErrorReply, err } from "./errors.ts";
+import type { CommandSpec } from "./types.ts";
+
+export const tooManyArguments = (count: number, { argumentsMax }: RequestLimits): string =>
+  `the command has ${count} arguments; at most ${argumentsMax} are allowed`;
+export const argumentTooLong = (bytes: number, { argumentBytesMax }: RequestLimits): string =>
+  `an argument is ${bytes} bytes long; at most ${argumentBytesMax} are allowed`;
+export const commandTooLong = ({ commandBytesMax }: RequestLimits): string =>
+  `the command is longer than the ${commandBytesMax} bytes that are allowed`;
+
+/** Checks the number and the size of a command's arguments, which exclude its name. */
+export function sizeRefusalOf(args: readonly Uint8Array[], limits: RequestLimits): ErrorReply | undefined {
+  if (args.length + 1 > limits.argumentsMax) return err(tooManyArguments(args.length + 1, limits));
+  const bytes = encodedBytesOf(args);
+  if (bytes <= limits.argumentBytesMax) return undefined;
+  const long = args.find(({ length }) => length > limits.argumentBytesMax);
+  if (long !== undefined) return err(argumentTooLong(long.length, limits));
+  return bytes > limits.commandBytesMax ? err(commandTooLong(limits)) : undefined;
+}
+
+/** The commands without an opcode that take many keys or pass a value through. */
+const LARGE_LOCAL_COMMANDS: ReadonlySet<string> = new Set(["watch", "echo", "ping"]);
+/** Client libraries ask for the keys of the commands that they are about to send. */
+const isGetKeys = ({ name }: CommandSpec, [subcommand]: readonly Uint8Array[]): boolean =>
+  name === "command" && ["getkeys".length, "getkeysandflags".length].includes(subcommand?.length ?? 0);
+
+/**
+ * Only data may be large. A command that the node handles itself cannot be divided into parts, a blocking command sends
+ * its keys again every second, and the text of a script is stored in one row. Those keep the limits of format level 2.
+ */
+export function largeCommandRefusalOf(spec: CommandSpec, args: readonly Uint8Array[]): ErrorReply | undefined {
+  if (spec.family === "scripting" && spec.opcode !== 0) return sizeRefusalOf(args.slice(0, 1), LEVEL_2_REQUEST_LIMITS);
+  const mayBeLarge =
+    spec.opcode === 0 ? LARGE_LOCAL_COMMANDS.has(spec.name) || isGetKeys(spec, args) : !spec.flags.includes("blocking");
+  return mayBeLarge ? undefined : sizeRefusalOf(args, LEVEL_2_REQUEST_LIMITS);
+}
