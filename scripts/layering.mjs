@@ -1,6 +1,6 @@
 // Checks the layering that ARCHITECTURE.md describes. It reports imports of a higher layer, imports that bypass a
-// module's index.ts or leave core, and import cycles, including those of types only. The compiler keeps Node's types out
-// of core.
+// module's index.ts or leave core, and import cycles, including those of types only. The compiler keeps Node's types
+// out of core.
 import { readdirSync, readFileSync } from "node:fs";
 import { dirname, join, relative, resolve } from "node:path";
 import { fileURLToPath } from "node:url";

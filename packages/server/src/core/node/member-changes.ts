@@ -57,9 +57,10 @@ const NOT_UPGRADED: ErrorReply = err(
 );
 
 /**
- * Runs the changes of membership and settings that operators request on this node, with optimistic concurrency control. A change is
- * computed from a map that is at least as new as the request, because an older map could wrongly show it as unnecessary
- * or impossible. The change takes effect only if what it is based on is still the same; otherwise it is computed again.
+ * Runs the changes of membership and settings that operators request on this node, with optimistic concurrency control.
+ * A change is computed from a map that is at least as new as the request, because an older map could wrongly show it as
+ * unnecessary or impossible. The change takes effect only if what it is based on is still the same; otherwise it is
+ * computed again.
  */
 export class MemberChanges {
   readonly #env: Pick<Env, "monotonicMs">;

@@ -85,15 +85,17 @@ const UNREADABLE_CODES: ReadonlySet<unknown> = new Set(["EIO", "EBADMSG", "EUCLE
 const BATCH_ROWS_AT = 8;
 const BATCH_HEAD_BYTES = 12;
 
-/** A reply takes no further value once it has this size, because the module never returns memory that it has allocated. */
+/**
+ * A reply takes no further value once it has this size, because the module never returns memory that it has allocated.
+ */
 const REPLY_BYTES_MAX = 16 << 20;
 
 /**
  * One instance of LevelDB. All calls are synchronous and return copies.
  *
- * During a call, LevelDB may call `onYield`, and `Files.sync` may serve waiting requests. This object may then be reentered,
- * as if from a second thread. There are two exceptions: background work and closing start only outside of all calls, and a
- * write never starts inside another write.
+ * During a call, LevelDB may call `onYield`, and `Files.sync` may serve waiting requests. This object may then be
+ * reentered, as if from a second thread. There are two exceptions: background work and closing start only outside of
+ * all calls, and a write never starts inside another write.
  *
  * @throws SherdError SHERD_STORE_DAMAGED, SHERD_DISK_FULL or SHERD_ENGINE_FAILED, from each call
  */
@@ -140,8 +142,8 @@ export class Database {
   }
 
   /**
-   * Samples one table, and rewrites it if enough of it is garbage and the rest fits into `freeBytes`. This is background work:
-   * it yields to requests, and fails like `work`.
+   * Samples one table, and rewrites it if enough of it is garbage and the rest fits into `freeBytes`. This is
+   * background work: it yields to requests, and fails like `work`.
    */
   reclaim(freeBytes: number): ReclaimStep {
     this.#check(this.#exports.reclaim(freeBytes));
@@ -165,8 +167,8 @@ export class Database {
   }
 
   /**
-   * `pieces` are the rows of a batch in LevelDB's format. With `asTable` they bypass the log, and a new log starts, as with `rotate`.
-   * They are durable once that log is the oldest. Nothing else may be written until then.
+   * `pieces` are the rows of a batch in LevelDB's format. With `asTable` they bypass the log, and a new log starts, as
+   * with `rotate`. They are durable once that log is the oldest. Nothing else may be written until then.
    */
   write(pieces: readonly (Uint8Array | StagedPiece)[], rows: number, asTable = false): void {
     let length = BATCH_HEAD_BYTES;

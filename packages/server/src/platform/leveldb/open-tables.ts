@@ -1,7 +1,9 @@
 import { existsSync, readFileSync } from "node:fs";
 
 const LIMITS = "/proc/self/limits";
-/** The limit on open files that is assumed where the system does not report it. Node raises the limit when it starts. */
+/**
+ * The limit on open files that is assumed where the system does not report it. Node raises the limit when it starts.
+ */
 const OPEN_FILES_ASSUMED = 8_192;
 /** The descriptors that are left for 10,000 RESP clients, and for gRPC clients, peers and the write-ahead log. */
 const OTHER_FILES = 12_000;

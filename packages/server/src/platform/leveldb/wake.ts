@@ -23,7 +23,9 @@ export function wake(shared: SharedState): void {
   Atomics.notify(shared, NEWS);
 }
 
-/** Lets the engine's thread sleep. It reads the counter before it takes its messages, so that it misses no notification. */
+/**
+ * Lets the engine's thread sleep. It reads the counter before it takes its messages, so that it misses no notification.
+ */
 export class Sleeper {
   readonly shared: SharedState;
   #seen = 0;
@@ -56,8 +58,8 @@ export class Results {
   }
 
   /**
-   * Starts `work` with the index of a result, calls `wait` until the result is there, and returns it. Throws if the disk
-   * worker has exited, because a blocked thread cannot receive the exit event.
+   * Starts `work` with the index of a result, calls `wait` until the result is there, and returns it. Throws if the
+   * disk worker has exited, because a blocked thread cannot receive the exit event.
    */
   await(work: (result: number) => void, wait: () => void): number {
     const result = RESULTS + this.#taken;

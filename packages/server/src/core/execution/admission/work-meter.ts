@@ -3,7 +3,8 @@ const STEP_BYTES: number = 1024 * 1024;
 
 /**
  * Lets a node notice that a command is long while the command is still running. Code that runs for long without
- * returning to the event loop adds its work here. Reading the clock for every row would cost as much as finding the row.
+ * returning to the event loop adds its work here. Reading the clock for every row would cost as much as finding the
+ * row.
  */
 export class WorkMeter {
   readonly #onStep: ((comingBytes: number) => void) | undefined;

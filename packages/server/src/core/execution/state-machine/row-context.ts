@@ -271,7 +271,7 @@ export class RowContext extends CommandBudget implements CommandContext, PageBud
     let oldExpiresAtMs: number | undefined;
     if (before === undefined) oldExpiresAtMs = this.#keyspace.expiryOf(slot, key);
     else oldExpiresAtMs = before === null ? NO_ROW : before.expiresAtMs;
-    assert(oldExpiresAtMs !== undefined, "it is known when a row ends that a command replaces");
+    assert(oldExpiresAtMs !== undefined, "the expiry of a row that a command replaces is known");
     if (oldExpiresAtMs === NO_ROW) this.#counts.change(slot, 1);
     else if (this.#hasExpired(oldExpiresAtMs)) this.expiredRemoved += 1;
     this.#countExpiring(slot, oldExpiresAtMs, row.expiresAtMs);
@@ -299,7 +299,7 @@ export class RowContext extends CommandBudget implements CommandContext, PageBud
     const buffer = this.#keyspace.editInPlace(slot, key, edit.after, this.version, address);
     if (buffer !== undefined) return edit.applyInPlace(buffer);
     const row = this.#keyspace.get(slot, key, false);
-    assert(row !== undefined && row !== null, "who changes a row has seen it");
+    assert(row !== undefined && row !== null, "a row is read before it is edited");
     const payload = new Uint8Array(Math.max(edit.before, edit.after));
     payload.set(row.payload);
     edit.applyInPlace(payload);
@@ -313,7 +313,7 @@ export class RowContext extends CommandBudget implements CommandContext, PageBud
   #releaseOldValue(slot: Slot, key: Uint8Array, next: Uint8Array | undefined, before?: Row | null): number {
     if ((before?.kind ?? this.#keyspace.kindOf(slot, key)) === RowKind.string) return 0;
     const payload = (before ?? this.#keyspace.get(slot, key, false))?.payload;
-    assert(payload !== undefined, "who replaces or deletes a row with an end has seen that its pages are known");
+    assert(payload !== undefined, "a collection's head row is in memory when it is replaced or deleted");
     const id = idOf(payload);
     if (id !== 0 && !this.#isStillReferenced(slot, key, payload, next))
       this.pages.unlink(slot, id, valuePages(payload));
@@ -379,7 +379,7 @@ export class RowContext extends CommandBudget implements CommandContext, PageBud
   delete(given: Slot, key: Uint8Array): boolean {
     const slot = slotFor(given, key);
     const oldExpiresAtMs = this.#keyspace.expiryOf(slot, key);
-    assert(oldExpiresAtMs !== undefined, "it is known when a row ends that a command deletes");
+    assert(oldExpiresAtMs !== undefined, "the expiry of a row that a command deletes is known");
     if (oldExpiresAtMs === NO_ROW) return false;
     this.meter.add(ROW_WORK_BYTES);
     const beforeMs = oldExpiresAtMs > 0 ? this.#releaseOldValue(slot, key, undefined) : 0;

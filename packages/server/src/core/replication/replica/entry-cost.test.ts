@@ -48,8 +48,8 @@ interface Write {
 }
 
 function write(line: string, at: Slot = SLOTS[0]): Write {
-  const [name = "", ...words] = line.split(" ");
-  return { spec: commandByName(latin1Bytes(name)) as CommandSpec, args: words.map(latin1Bytes), slot: at };
+  const [name = "", ...texts] = line.split(" ");
+  return { spec: commandByName(latin1Bytes(name)) as CommandSpec, args: texts.map(latin1Bytes), slot: at };
 }
 
 function exec(lines: readonly string[], at: Slot = SLOTS[0]): Write {

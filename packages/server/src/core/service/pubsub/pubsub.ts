@@ -136,7 +136,7 @@ export class PubSub {
     if (kind === "pattern") return this.#leavePattern(subscriber, name);
     const map = kind === "channel" ? this.#channels : this.#shardChannels;
     const subscribers = map.get(name);
-    assert(subscribers?.delete(subscriber) === true, "a subscriber is in the set of what it listens to");
+    assert(subscribers?.delete(subscriber) === true, "a subscriber is listed under each of its subscriptions");
     if (subscribers.size === 0) map.delete(name);
   }
 
@@ -171,7 +171,7 @@ export class PubSub {
 
   #leavePattern(subscriber: Subscriber, name: string): void {
     const pattern = this.#patterns.get(name);
-    assert(pattern?.subscribers.delete(subscriber) === true, "a subscriber is in the set of what it listens to");
+    assert(pattern?.subscribers.delete(subscriber) === true, "a subscriber is listed under each of its subscriptions");
     if (pattern.subscribers.size > 0) return;
     this.#patterns.delete(name);
     this.#patternSteps -= stepsOf(name, pattern.glob);
