@@ -85,7 +85,7 @@ export class Cluster {
         engineKind: options.engine ?? "memory",
         engineMs: options.engineMs,
         newMarks: options.newMarks ?? NEW_MARKS,
-        watcher: this.#withKeyWaits(agreement.watch(info.name, () => this.#host(info.name).unsound)),
+        watcher: this.#withKeyWaits(agreement.watch(info.name, () => this.#host(info.name).mayHaveLostData)),
         sabotage: options.sabotage,
       });
     this.hosts = planned.map((info) => host(info, this.plan));

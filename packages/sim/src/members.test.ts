@@ -222,7 +222,7 @@ test("all initial hosts are replaced, and do not bootstrap a second cluster when
   const beginAnew = (): void => {
     for (const host of first) {
       host.process?.crash("process");
-      host.unsound = true;
+      host.mayHaveLostData = true;
       host.emptyDisk();
       host.start();
     }

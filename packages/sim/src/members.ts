@@ -100,9 +100,9 @@ export class Members {
     }
     let lost = false;
     host.process.run(() => {
-      host.unsound = true;
+      host.mayHaveLostData = true;
       lost = host.loseRows(random);
-      host.unsound = lost;
+      host.mayHaveLostData = lost;
     });
     if (!lost) return this.#world.after(POLL_MS, () => this.#damage(random, spare));
     this.#world.trace.event(`${host.name} loses rows`);
@@ -138,7 +138,7 @@ export class Members {
   #step(): void {
     const spare = this.#spares[0];
     // Leave a corrupt node alone, because it must recover without help.
-    const host = this.#random.pick(this.present.filter(({ unsound }) => !unsound));
+    const host = this.#random.pick(this.present.filter(({ mayHaveLostData }) => !mayHaveLostData));
     const begun = this.present.every((one) => one.begun);
     if (!begun) return;
     if (this.#heals && this.#members.size > COPIES && this.#random.chance(0.5) && this.settled) this.#abandon(host);

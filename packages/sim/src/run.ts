@@ -171,7 +171,7 @@ class Run {
 
   /** The members whose disks are intact. The other nodes need not be available, but must not serve wrong data. */
   get #intactHosts(): readonly SimHost[] {
-    return (this.#members?.present ?? this.#hosts).filter(({ unsound }) => !unsound);
+    return (this.#members?.present ?? this.#hosts).filter(({ mayHaveLostData }) => !mayHaveLostData);
   }
 
   result(): RunResult {
@@ -267,7 +267,7 @@ class Run {
 
   /** Finishes the upgrade. Nodes with corrupt disks may never return, so the operator declares them dead. */
   #awaitNewestLevel(): void {
-    const dead = this.#hosts.filter(({ unsound }) => unsound);
+    const dead = this.#hosts.filter(({ mayHaveLostData }) => mayHaveLostData);
     const operator = this.#upgrade ?? new RollingUpgrade(this.#world, this.#hosts, false);
     this.#until("the newest format level becomes active everywhere", this.#world.nowMs, "finishing the upgrade", () => {
       const levels = this.#intactHosts.flatMap(

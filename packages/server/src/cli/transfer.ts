@@ -1,5 +1,5 @@
 import type { Command } from "commander";
-import type { PatienceOptions, Sink } from "./data/index.ts";
+import type { RetryOptions, Sink } from "./data/index.ts";
 import { integerIn } from "./options.ts";
 import type { Progress } from "./progress.ts";
 
@@ -21,7 +21,7 @@ export const addTransferOptions = (command: Command): Command =>
     TIMEOUT_S,
   );
 
-export const retryOptionsOf = ({ timeout }: TransferOptions): PatienceOptions => ({
+export const retryOptionsOf = ({ timeout }: TransferOptions): RetryOptions => ({
   timeoutMs: timeout * 1_000,
   notify: (line) => process.stderr.write(line),
 });

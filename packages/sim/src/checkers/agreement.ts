@@ -56,9 +56,9 @@ export class Agreement {
     this.sessions = new SessionTable(limits.sessions, limits.clientSessions);
   }
 
-  /** Returns the watcher for one node. While `unsound` returns true, the node's durability is not checked. */
-  watch(name: string, unsound: () => boolean = () => false): NodeWatcher {
-    return new Watcher(name, unsound, this.#world, this, this.#shardOf);
+  /** Returns the watcher for one node. While `mayHaveLostData` returns true, the node's durability is not checked. */
+  watch(name: string, mayHaveLostData: () => boolean = () => false): NodeWatcher {
+    return new Watcher(name, mayHaveLostData, this.#world, this, this.#shardOf);
   }
 
   leads(group: GroupId, term: Term, by: string): void {
@@ -98,7 +98,7 @@ class Watcher implements NodeWatcher {
   readonly #world: World;
   readonly #agreement: Agreement;
   readonly #shardOf: (slot: Slot) => GroupId;
-  readonly #unsound: () => boolean;
+  readonly #mayHaveLostData: () => boolean;
   readonly #durability: Durability;
   readonly #requestIds: RequestIds;
   readonly #configurations: NodeConfigurations;
@@ -124,13 +124,13 @@ class Watcher implements NodeWatcher {
 
   constructor(
     name: string,
-    unsound: () => boolean,
+    mayHaveLostData: () => boolean,
     world: World,
     agreement: Agreement,
     shardOf: (slot: Slot) => GroupId,
   ) {
     this.#name = name;
-    this.#unsound = unsound;
+    this.#mayHaveLostData = mayHaveLostData;
     this.#durability = new Durability(name);
     this.#requestIds = new RequestIds(name);
     this.#configurations = new NodeConfigurations(name, agreement.configurations, world.coverage);
@@ -242,11 +242,11 @@ class Watcher implements NodeWatcher {
   }
 
   onImage(rows: ReadonlyMap<string, Uint8Array>): void {
-    if (!this.#unsound()) this.#agreement.rows.check(this.#name, rows);
+    if (!this.#mayHaveLostData()) this.#agreement.rows.check(this.#name, rows);
   }
 
   watchLog(log: Log): Log {
-    if (this.#unsound()) this.#durability.forget();
+    if (this.#mayHaveLostData()) this.#durability.forget();
     return this.#durability.watch(log);
   }
 

@@ -80,6 +80,6 @@ export function drawTwo(random: Random, { nodes }: FaultInputs): { from: string;
  */
 export function allowDataLoss({ hosts, budget }: FaultContext, host: SimHost, limit?: "minority"): boolean {
   if (!hosts.every(({ begun }) => begun) || !budget.spend(host.info.id, limit)) return false;
-  host.unsound = true;
+  host.mayHaveLostData = true;
   return true;
 }

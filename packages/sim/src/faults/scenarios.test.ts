@@ -62,7 +62,7 @@ test("a node with an emptied disk is refused under its old name, and nothing is 
   const [emptied] = scenario.others(leader);
   emptied!.process?.crash("power");
   emptied!.emptyDisk();
-  emptied!.unsound = true;
+  emptied!.mayHaveLostData = true;
   emptied!.start();
   scenario.waitUntil("it is refused", () => !emptied!.alive);
   expect(emptied!.refusal?.code).toBe("SHERD_DATA_EMPTIED");
@@ -77,7 +77,7 @@ test("a node with a wiped disk does not help to elect a leader that lacks acknow
   const written = write(scenario, leader, KEYS);
   emptied.process?.crash("power");
   emptied.emptyDisk();
-  emptied.unsound = true;
+  emptied.mayHaveLostData = true;
   leader.process?.crash("process");
   scenario.cluster.network.heal();
   emptied.start();
@@ -150,7 +150,7 @@ test("a node with a corrupt record in the middle of its WAL refuses to start, an
   const leader = scenario.leader();
   const written = write(scenario, leader, KEYS);
   const [damaged] = scenario.others(leader);
-  damaged!.unsound = true;
+  damaged!.mayHaveLostData = true;
   let state = 7;
   const random32 = (): number => {
     state = (Math.imul(state, 1_664_525) + 1_013_904_223) >>> 0;

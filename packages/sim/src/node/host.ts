@@ -104,7 +104,7 @@ export class SimHost {
   /** The codes of the disk errors that the running process has seen. It may exit with one of them. */
   readonly #errors: Set<string> = new Set();
   /** Whether the disk may have lost acknowledged data. The node may then refuse to start for good. */
-  unsound = false;
+  mayHaveLostData = false;
   /** False if the node must not be started, because it is not yet a member or has failed permanently. */
   installed = true;
   /** The name by which the cluster knows the node. */
@@ -226,7 +226,7 @@ export class SimHost {
 
   /** Whether the node has bootstrapped. */
   get begun(): boolean {
-    return this.unsound || this.disk.paths().includes(BOOTSTRAPPED);
+    return this.mayHaveLostData || this.disk.paths().includes(BOOTSTRAPPED);
   }
 
   /** Replaces the disk with an empty one, and keeps the node's name. No process may be running. */
@@ -258,13 +258,13 @@ export class SimHost {
 
   /**
    * Flips one bit of the engine's stored data, without affecting the process's memory. Returns false if nothing is
-   * stored. Set `unsound` first.
+   * stored. Set `mayHaveLostData` first.
    */
   flipRowBit(random: Random): boolean {
     return this.#storage.flipBit(random);
   }
 
-  /** Makes some of the engine's rows unreadable. Returns false if there are none. Set `unsound` first. */
+  /** Makes some of the engine's rows unreadable. Returns false if there are none. Set `mayHaveLostData` first. */
   loseRows(random: Random): boolean {
     return this.#storage.loseRows(random);
   }
@@ -291,7 +291,7 @@ export class SimHost {
     if (error.code === "SHERD_DISK_HANGS") return this.disk.late;
     // LevelDB reports every disk error other than a full disk with this code.
     if (error.code === "SHERD_ENGINE_FAILED") return this.#errors.size > 0;
-    if (!this.unsound || !REFUSALS.has(error.code)) return false;
+    if (!this.mayHaveLostData || !REFUSALS.has(error.code)) return false;
     this.refusal = error;
     return true;
   }
@@ -309,7 +309,7 @@ export class SimHost {
     this.#store = undefined;
     this.#connections = undefined;
     this.#options.watcher.onProcessEnd();
-    if (!this.unsound) this.#options.watcher.onImage(this.#readRows());
+    if (!this.mayHaveLostData) this.#options.watcher.onImage(this.#readRows());
     this.onEnded?.();
   }
 

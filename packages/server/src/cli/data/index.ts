@@ -17,11 +17,11 @@
  */
 export { databasesOf, totalKeys } from "./databases.ts";
 export { STANDARD } from "./file-errors.ts";
-export type { PatienceOptions } from "./patience.ts";
 export { readExport } from "./read-file.ts";
 export { readDatabase, readStore } from "./read-store.ts";
 export type { Sink } from "./record.ts";
 export { countOfKeys, describeLeftOut, describeScripts, describeWritten, isComplete, pace } from "./report.ts";
+export type { RetryOptions } from "./retrier.ts";
 export { readScripts, type StoredScripts, storeScripts } from "./scripts.ts";
 export { Store } from "./store.ts";
 export { type Existing, Writer } from "./write.ts";

@@ -1,7 +1,7 @@
 import { type RespConnection, RespError, type RespValue } from "@sherd/client";
 import { CHUNK_BYTES, PAGE_MEMBERS_FIRST, PAGE_MEMBERS_MAX } from "./limits.ts";
-import { outageOf } from "./patience.ts";
 import { type Command, clockMs, isTooLarge, listOf, showsChange } from "./replies.ts";
+import { outageOf } from "./retrier.ts";
 import { Unreadable } from "./source.ts";
 import type { Store } from "./store.ts";
 

@@ -1,8 +1,8 @@
 import { CHUNK_BYTES, PAGE_MEMBERS_MAX } from "./limits.ts";
 import { Abandoned, Pager } from "./pager.ts";
-import { outageOf } from "./patience.ts";
 import { readStreamPages } from "./read-stream-pages.ts";
 import { bulksOf, listOf, textOf } from "./replies.ts";
+import { outageOf } from "./retrier.ts";
 import { type Attempt, addChecked, fieldExpiryCommands, type Source, withExpiries } from "./source.ts";
 import { ChunkedValue, type Item, itemsOf, type ValueType } from "./value.ts";
 

@@ -8,8 +8,8 @@ async function open(answer: (name: string) => string | undefined, notices: strin
     ([name = ""]) => answer(name) ?? (name === "PING" ? OK : "-ERR unknown command\r\n"),
   );
   onTestFinished(() => server.stop());
-  const patience = { timeoutMs: 200, notify: (line: string) => void notices.push(line) };
-  const store = await Store.open({ host: "127.0.0.1", port: server.port }, patience);
+  const retryOptions = { timeoutMs: 200, notify: (line: string) => void notices.push(line) };
+  const store = await Store.open({ host: "127.0.0.1", port: server.port }, retryOptions);
   onTestFinished(() => store.destroy());
   return store;
 }

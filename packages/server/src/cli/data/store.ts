@@ -16,8 +16,8 @@ import type { RespAddress } from "../options.ts";
 import { openConnection } from "../target/resp.ts";
 import { describeBytes, sentence } from "../target/types.ts";
 import { COMMANDS_MAX, QUIET_RETRY_MS, REACH_TIMEOUT_MS } from "./limits.ts";
-import { Patience, type PatienceOptions } from "./patience.ts";
 import { type Command, fieldsOf, textOf } from "./replies.ts";
+import { Retrier, type RetryOptions } from "./retrier.ts";
 
 /**
  * - `sherd`: SCAN starts at any slot and returns the keys from there on.
@@ -40,17 +40,17 @@ export class Store {
   /** `host:port`, for messages. */
   readonly name: string;
   readonly topology: Topology;
-  readonly #patience: Patience;
+  readonly #retrier: Retrier;
   readonly #connections: ClusterConnections;
   /** Dedicated connections and other databases, which are closed with this store. */
   readonly #dependents: Set<{ destroy(): void }> = new Set();
   #isDestroyed = false;
 
-  private constructor(address: RespAddress, topology: Topology, patience: Patience) {
+  private constructor(address: RespAddress, topology: Topology, retrier: Retrier) {
     this.address = address;
     this.name = addressName(address);
     this.topology = topology;
-    this.#patience = patience;
+    this.#retrier = retrier;
     this.#connections = new ClusterConnections({
       seeds: [address],
       connection: { ...connectionOptions(address), inflightMax: COMMANDS_MAX },
@@ -60,15 +60,15 @@ export class Store {
   }
 
   /** Rejects as `openTarget` does, and if a Redis Cluster has a master that is unreachable from here. */
-  static open(address: RespAddress, options: PatienceOptions): Promise<Store> {
-    return Store.#open(address, new Patience(addressName(address), options));
+  static open(address: RespAddress, options: RetryOptions): Promise<Store> {
+    return Store.#open(address, new Retrier(addressName(address), options));
   }
 
-  static async #open(address: RespAddress, patience: Patience): Promise<Store> {
-    const topology = await topologyOf(address, patience);
+  static async #open(address: RespAddress, retrier: Retrier): Promise<Store> {
+    const topology = await topologyOf(address, retrier);
     const unreachable = await firstUnreachable(topology.slots, address);
     if (unreachable !== undefined && topology.kind === "cluster") throw unreachable;
-    const store = new Store(address, topology, patience);
+    const store = new Store(address, topology, retrier);
     try {
       // A sherd node forwards commands, so one reachable address is enough. That is slower, and the node must stay up.
       if (unreachable === undefined && topology.kind !== "single") await store.#connections.refresh();
@@ -89,12 +89,12 @@ export class Store {
   }
 
   async openDatabase(database: number): Promise<Store> {
-    return this.#adopt(await Store.#open({ ...this.address, database }, this.#patience));
+    return this.#adopt(await Store.#open({ ...this.address, database }, this.#retrier));
   }
 
   /** Sends an idempotent command to the leader of the key's slot. `onSend` is called for each attempt. */
   call(key: Uint8Array, command: Command, onSend?: () => void): Promise<RespValue> {
-    return this.#patience.run(() => {
+    return this.#retrier.run(() => {
       onSend?.();
       return this.#connections.call(key, command);
     });
@@ -102,7 +102,7 @@ export class Store {
 
   /** The same for several commands, which are sent on one connection with nothing between them. */
   pipeline(key: Uint8Array, commands: readonly Command[]): Promise<readonly RespValue[]> {
-    return this.#patience.run(() => this.#connections.callTogether(key, commands));
+    return this.#retrier.run(() => this.#connections.callTogether(key, commands));
   }
 
   /** The server to which commands on this key go, according to the latest slot map. */
@@ -148,7 +148,7 @@ export class Store {
 const connectionOptions = ({ tls, database, credentials }: RespAddress) => ({ tls, database, ...credentials });
 
 /** Asks the server what it is. A cluster must announce a leader for every slot, or keys would be missed silently. */
-async function topologyOf(address: RespAddress, patience: Patience): Promise<Topology> {
+async function topologyOf(address: RespAddress, retrier: Retrier): Promise<Topology> {
   const name = addressName(address);
   // The first connection is not retried: a user who mistyped the address wants to know at once.
   let first: RespConnection | undefined = await openConnection(address);
@@ -163,7 +163,7 @@ async function topologyOf(address: RespAddress, patience: Patience): Promise<Top
       connection.destroy();
     }
   };
-  const [hello, slotsReply = null] = await patience.run(ask).finally(() => latest.destroy());
+  const [hello, slotsReply = null] = await retrier.run(ask).finally(() => latest.destroy());
   if (hello instanceof RespError && ["NOAUTH", "NOPERM", "WRONGPASS"].includes(hello.kind)) {
     throw new SherdError("SHERD_NOT_ADMITTED", `RESP at ${name}: ${sentence(hello.message)}`);
   }

@@ -4,7 +4,7 @@ import { SherdError } from "../../core/base/index.ts";
 import { sentence } from "../target/types.ts";
 import { NOTICE_INTERVAL_MS, OUTAGE_CHECK_MS, RETRY_DELAY_MS, SILENCE_MS } from "./limits.ts";
 
-export interface PatienceOptions {
+export interface RetryOptions {
   /** How long a store may be unavailable before the transfer fails. */
   readonly timeoutMs: number;
   /** Receives a line for the user while the store is unavailable. */
@@ -33,7 +33,7 @@ export function outageOf(outcome: unknown): string | undefined {
   return outcome.message.replace(clientErrorCatalogue[outcome.code], "").trim();
 }
 
-/** A request that has not succeeded yet. Times are on the clock of `Patience`. */
+/** A request that has not succeeded yet. Times are on the clock of `Retrier`. */
 interface PendingRequest {
   readonly sentAtMs: number;
   readonly reject: (error: SherdError) => void;
@@ -44,9 +44,9 @@ interface PendingRequest {
 /**
  * Retries idempotent requests while one store is unavailable, tells the user about it, and gives up after the timeout.
  */
-export class Patience {
+export class Retrier {
   readonly #name: string;
-  readonly #options: PatienceOptions;
+  readonly #options: RetryOptions;
   readonly #pending: Set<PendingRequest> = new Set();
   #timer: NodeJS.Timeout | undefined;
   /** Advances with the timer's ticks, so that time during which this process was suspended does not count. */
@@ -56,7 +56,7 @@ export class Patience {
   /** Once one request has timed out, all fail: otherwise each queued request would wait for its own timeout. */
   #failure: SherdError | undefined;
 
-  constructor(name: string, options: PatienceOptions) {
+  constructor(name: string, options: RetryOptions) {
     this.#name = name;
     this.#options = options;
   }

@@ -1,12 +1,12 @@
 import { RespError } from "@sherd/client";
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
-import { Patience } from "./patience.ts";
+import { Retrier } from "./retrier.ts";
 
 beforeEach(() => void vi.useFakeTimers());
 afterEach(() => void vi.useRealTimers());
 
 const never = (): Promise<never> => new Promise(() => undefined);
-const patienceOf = (timeoutMs: number): Patience => new Patience("store", { timeoutMs, notify: () => undefined });
+const retrierOf = (timeoutMs: number): Retrier => new Retrier("store", { timeoutMs, notify: () => undefined });
 
 /** Returns a function that tells how the request has ended so far. */
 function outcomeOf(request: Promise<unknown>): () => string {
@@ -19,7 +19,7 @@ function outcomeOf(request: Promise<unknown>): () => string {
 }
 
 test("the timeout ends a request that gets no reply", async () => {
-  const outcome = outcomeOf(patienceOf(5_000).run(never));
+  const outcome = outcomeOf(retrierOf(5_000).run(never));
   await vi.advanceTimersByTimeAsync(4_900);
   expect(outcome()).toBe("pending");
   await vi.advanceTimersByTimeAsync(100);
@@ -28,18 +28,18 @@ test("the timeout ends a request that gets no reply", async () => {
 
 test("the timeout ends a retry that is in flight", async () => {
   const send = vi.fn<() => Promise<RespError>>(never).mockResolvedValueOnce(new RespError("CLUSTERDOWN no leader"));
-  const outcome = outcomeOf(patienceOf(1_000).run(send));
+  const outcome = outcomeOf(retrierOf(1_000).run(send));
   await vi.waitFor(() => expect(send).toHaveBeenCalledTimes(2), { interval: 20 });
   await vi.advanceTimersByTimeAsync(1_000);
   expect(outcome()).toContain("store was unavailable for 1 s: CLUSTERDOWN no leader.");
 });
 
 test("a request may wait longer than the timeout while the store replies to others", async () => {
-  const patience = patienceOf(3_000);
-  const outcome = outcomeOf(patience.run(never));
+  const retrier = retrierOf(3_000);
+  const outcome = outcomeOf(retrier.run(never));
   for (let second = 0; second < 10; second += 1) {
     await vi.advanceTimersByTimeAsync(1_000);
-    await patience.run(async () => "OK");
+    await retrier.run(async () => "OK");
   }
   expect(outcome()).toBe("pending");
 });
