@@ -108,6 +108,7 @@ function readRows(files: EngineFiles): Rows {
   const service = new Service(database, DATABASE, (reply: Reply) => engine.onReply(reply));
   const engine = new LevelEngine({ fatal }, DATABASE.path, {
     send: (request) => service.take(request),
+    awaitReply: () => undefined,
     sizeBytes: () => {},
     end: () => {},
   });

@@ -58,6 +58,7 @@ export class SimTransport implements Transport {
   readonly lost: string;
   readonly #arrived: Request[] = [];
   readonly #replies: InFlight[] = [];
+  #blockingReply: Extract<Reply, { kind: "readNow" }> | undefined;
   #awake = false;
   #serveProbability = 0;
   #doing = "";
@@ -79,6 +80,7 @@ export class SimTransport implements Transport {
   }
 
   send(request: Request): void {
+    if (request.kind === "getNow") return this.#service.take(request);
     // A piece of a batch has no effect by itself, so its arrival time does not matter.
     if (request.kind === "piece") return this.#service.take(structuredClone(request));
     if (request.kind === "write") {
@@ -86,6 +88,13 @@ export class SimTransport implements Transport {
       if (this.#options.random.chance(FLUSH_PROBABILITY)) this.#arrived.push({ id: OWN_ID, kind: "settle" });
     } else this.#arrived.push(request);
     this.#wake();
+  }
+
+  /** The read is served at the same instant of virtual time, together with the writes that the service has taken. */
+  awaitReply(id: number): Uint8Array | undefined {
+    this.#during("a blocking read", () => this.#service.serve());
+    this.#wake();
+    return this.#blockingReply?.id === id ? this.#blockingReply.bytes : undefined;
   }
 
   sizeBytes(done: (bytes: number) => void): void {
@@ -160,6 +169,10 @@ export class SimTransport implements Transport {
   /** Delivers replies in order, each some time after its step. */
   #reply(reply: Reply): void {
     if (reply.kind === "done" && reply.id === OWN_ID) return;
+    if (reply.kind === "readNow") {
+      this.#blockingReply = reply;
+      return;
+    }
     this.#replies.push({ reply, position: this.#options.files.position });
     this.#options.later(() => {
       const next = this.#replies.shift() as InFlight;

@@ -110,6 +110,10 @@ function inflateOrUndefined(bytes: Uint8Array, bytesMax: number): Uint8Array | u
   }
 }
 
+const SLOW_BLOCKING_READ_INTERVAL = 5;
+/** This outlasts the first time slice of a command, but not the second. */
+const SLOW_BLOCKING_READ_STEPS = 150;
+
 /**
  * Wraps the engine of one process so that the process may crash at any request, and the disk may fail. `device` is
  * undefined for LevelDB, which sees disk errors through its own files.
@@ -118,6 +122,7 @@ export class ObservedEngine implements Engine {
   readonly #engine: Engine;
   readonly #process: SimProcess;
   readonly #device: SimDisk | undefined;
+  #blockingReads = 0;
 
   constructor(engine: Engine, process: SimProcess, device: SimDisk | undefined) {
     this.#engine = engine;
@@ -130,6 +135,16 @@ export class ObservedEngine implements Engine {
     const fails = this.#device?.takeFailure("read");
     const answered = fails ? () => this.#failed("SHERD_DISK_READ_FAILED") : done;
     this.#process.askEngine("read", () => this.#engine.getMany(keys, answered, bytesMax));
+  }
+
+  /** Every few blocking reads are slow, so that the caller is asked whether to go on, and may give up. */
+  getNow(...[key, keepWaiting]: Parameters<Engine["getNow"]>): ReturnType<Engine["getNow"]> {
+    this.#process.request("engine getNow");
+    this.#blockingReads += 1;
+    if (this.#blockingReads % SLOW_BLOCKING_READ_INTERVAL === 0) {
+      for (let left = SLOW_BLOCKING_READ_STEPS; left > 0; left -= 1) if (!keepWaiting()) return "unread";
+    }
+    return this.#engine.getNow(key, keepWaiting);
   }
 
   range(options: Parameters<Engine["range"]>[0], done: Parameters<Engine["range"]>[1]): void {

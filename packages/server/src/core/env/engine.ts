@@ -22,6 +22,11 @@ export interface Engine {
     done: (values: (Uint8Array | null | undefined)[], damage?: string) => void,
     bytesMax?: number,
   ): void;
+  /**
+   * A blocking read of one value. While it waits, it calls `keepWaiting` at least every 10 ms. The result is "unread"
+   * if that has returned false, or if the value cannot be read; `getMany` then reports why.
+   */
+  getNow(key: Uint8Array, keepWaiting: () => boolean): Uint8Array | "absent" | "unread";
   range(options: RangeOptions, done: (result: RangeResult) => void): void;
   batch(): EngineBatch;
   /** Returns a view of the engine's current state that later writes do not affect. */

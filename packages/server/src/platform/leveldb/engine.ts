@@ -30,6 +30,8 @@ export interface Transport {
    * Copies the request. Transferring a buffer would detach it, which slows the whole node down (docs/inside/speed.md).
    */
   send(request: Request): void;
+  /** Blocks until the `getNow` request with this id is answered. Returns undefined if it gives up. */
+  awaitReply(id: number, keepWaiting: () => boolean): Uint8Array | undefined;
   sizeBytes(done: (bytes: number) => void): void;
   /** Called when the database has closed. */
   end(done: () => void): void;
@@ -91,6 +93,13 @@ export class LevelEngine implements Engine {
       const { values, damage } = decodeValues((reply as Extract<Reply, { kind: "read" }>).bytes, keys.length);
       done(values, damage);
     });
+  }
+
+  getNow(key: Uint8Array, keepWaiting: () => boolean): Uint8Array | "absent" | "unread" {
+    const reply = this.#transport.awaitReply(this.#send({ kind: "getNow", keys: encodeKeys([key]) }), keepWaiting);
+    if (reply === undefined) return "unread";
+    const [value] = decodeValues(reply, 1).values;
+    return value === null ? "unread" : (value ?? "absent");
   }
 
   range(options: RangeOptions, done: (result: RangeResult) => void): void {

@@ -4,6 +4,8 @@ import type { Corruption } from "../../core/env/index.ts";
 /** A request to the engine's thread. A snapshot is identified by the id of the request that created it. */
 export type Request = { readonly id: number } & (
   | { readonly kind: "getMany"; readonly count: number; readonly keys: Uint8Array; readonly bytesMax: number }
+  /** A blocking read of one key. `keys` has the same form as in `getMany`. */
+  | { readonly kind: "getNow"; readonly keys: Uint8Array }
   | {
       readonly kind: "range";
       readonly from: Uint8Array;
@@ -32,6 +34,8 @@ interface Failure {
 /** A reply from the engine's thread, or a notification (see `EngineWatcher`). */
 export type Reply =
   | { readonly kind: "read"; readonly id: number; readonly bytes: Uint8Array }
+  /** The reply to `getNow`, which goes to the caller that waits for it instead of to `LevelEngine.onReply`. */
+  | { readonly kind: "readNow"; readonly id: number; readonly bytes: Uint8Array }
   | { readonly kind: "written"; readonly id: number; readonly log: number }
   /** The reply to `settle` and `close`. With id 0 it says that the database is open. */
   | { readonly kind: "done"; readonly id: number; readonly lost?: string }

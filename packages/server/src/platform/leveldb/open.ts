@@ -5,6 +5,7 @@ import { MessageChannel, type MessagePort, type Worker } from "node:worker_threa
 import { SherdError } from "../../core/base/index.ts";
 import type { Engine, Env } from "../../core/env/index.ts";
 import { startThread } from "../thread.ts";
+import { awaitBlockingReply } from "./blocking-replies.ts";
 import type { DatabaseOptions } from "./database.ts";
 import { LevelEngine, type Transport } from "./engine.ts";
 import type { Reply } from "./messages.ts";
@@ -95,17 +96,20 @@ export async function openLevelEngine(env: Env, given: LevelEngineOptions): Prom
   await removeSecondNames(given.path);
   const shared = newSharedState();
   const { port1: port, port2 } = new MessageChannel();
+  const { port1: blockingPort, port2: blockingPort2 } = new MessageChannel();
+  const blocking = { port: blockingPort, count: new Int32Array(new SharedArrayBuffer(4)) };
   const workerData: ThreadData = {
     module: levelModule(),
     options,
     port: port2,
+    blocking: { ...blocking, port: blockingPort2 },
     shared,
     startPauseMs: given.startPauseMs ?? START_PAUSE_MS,
     reclaimAfterMs: given.reclaimAfterMs ?? RECLAIM_AFTER_MS,
   };
   const thread = startThread(new URL("thread.js", import.meta.url), {
     workerData,
-    transferList: [port2],
+    transferList: [port2, blockingPort2],
     resourceLimits: { maxYoungGenerationSizeMb: YOUNG_GENERATION_MIB },
   });
   // The listener is added now, because the thread's exit event may come before its last reply.
@@ -118,6 +122,7 @@ export async function openLevelEngine(env: Env, given: LevelEngineOptions): Prom
       port.postMessage(request);
       wake(shared);
     },
+    awaitReply: (id, keepWaiting) => awaitBlockingReply(blocking, id, keepWaiting),
     sizeBytes: (done) => void measure(env, given.path, done),
     end: (done) => {
       if (hasEnded) done();

@@ -143,6 +143,8 @@ export class Service {
         const { count, keys, bytesMax } = request;
         return this.#reply({ kind: "read", id, bytes: database.getMany(count, keys, bytesMax) });
       }
+      case "getNow":
+        return this.#reply({ kind: "readNow", id, bytes: database.getMany(1, request.keys, Number.POSITIVE_INFINITY) });
       case "range": {
         const snapshot = this.#snapshots.get(request.snapshot) ?? 0;
         return this.#reply({ kind: "read", id, bytes: database.range(request.from, request.to, request, snapshot) });

@@ -2,6 +2,7 @@
 
 import { type MessagePort, receiveMessageOnPort, workerData } from "node:worker_threads";
 import { DISK_CHECK_MS, SherdError } from "../../core/base/index.ts";
+import { type BlockingChannel, postBlockingReply } from "./blocking-replies.ts";
 import { compactionPolicyFor } from "./compaction-policy.ts";
 import { Database, type DatabaseOptions } from "./database.ts";
 import { diskFiles, freeBytesIn } from "./disk-files.ts";
@@ -15,13 +16,14 @@ export interface ThreadData {
   readonly module: WebAssembly.Module;
   readonly options: DatabaseOptions;
   readonly port: MessagePort;
+  readonly blocking: BlockingChannel;
   readonly shared: SharedState;
   /** See `LevelEngineOptions`. */
   readonly startPauseMs: number;
   readonly reclaimAfterMs: number;
 }
 
-const { module, options, port, shared, startPauseMs, reclaimAfterMs } = workerData as ThreadData;
+const { module, options, port, blocking, shared, startPauseMs, reclaimAfterMs } = workerData as ThreadData;
 const sleeper = new Sleeper(shared);
 const diskWorker = new DiskWorker(sleeper);
 
@@ -58,6 +60,7 @@ function onYield(): void {
 }
 
 function reply(message: Reply): void {
+  if (message.kind === "readNow") return postBlockingReply(blocking, message);
   port.postMessage(message, message.kind === "read" ? [message.bytes.buffer as ArrayBuffer] : []);
 }
 
@@ -110,3 +113,4 @@ const database = new Database(module, files, onYield, serve);
 if (open()) run(service as unknown as Service);
 diskWorker.end();
 port.close();
+blocking.port.close();

@@ -27,6 +27,8 @@ export class CommandBudget {
   #level: Level = LEVEL_1;
   /** Once `valuesLeft` is below this, small rows and pages are added to `large` too. */
   #rememberBelow = 0;
+  #rowsGranted = 0;
+  #workGranted = 0;
 
   constructor(latin1: (bytes: Uint8Array) => string, meter: WorkMeter) {
     this.latin1 = latin1;
@@ -39,6 +41,8 @@ export class CommandBudget {
     this.rowsLeft = rowsMax;
     this.valuesLeft = valuesBytesMax;
     this.workLeft = workBytesMax;
+    this.#rowsGranted = rowsMax;
+    this.#workGranted = workBytesMax;
     if (this.large.size > 0) this.large = new Set();
     this.#level = level;
     this.#rememberBelow = level < LEVEL_3 ? Number.NEGATIVE_INFINITY : valuesBytesMax * (1 - UNREMEMBERED_SHARE);
@@ -48,6 +52,14 @@ export class CommandBudget {
   shorten(workMax: number): void {
     this.rowsLeft = Math.min(this.rowsLeft, Math.floor(workMax / ROW_WORK_BYTES));
     this.workLeft = workMax;
+    this.#rowsGranted = this.rowsLeft;
+    this.#workGranted = workMax;
+  }
+
+  /** The work of the run so far, including its look-ups. It is 0 for a run without limits. */
+  get usedWorkBytes(): number {
+    if (this.limits === NO_LIMITS) return 0;
+    return (this.#rowsGranted - this.rowsLeft) * ROW_WORK_BYTES + this.#workGranted - this.workLeft;
   }
 
   get isWithinLimits(): boolean {

@@ -1,4 +1,4 @@
-import { assert, hashSlotOf, mark, type Slot } from "../../base/index.ts";
+import { assert, hashSlotOf, latin1, mark, type Slot } from "../../base/index.ts";
 import type { Engine, Env } from "../../env/index.ts";
 import { corruptionError } from "./corruption.ts";
 import type { Databases } from "./databases.ts";
@@ -8,7 +8,7 @@ import type { MemoryDatabase } from "./memory-database.ts";
 import type { Block } from "./rows/arena.ts";
 import type { KeyIndex } from "./rows/key-index.ts";
 import { ABSENT, type Rows } from "./rows/rows.ts";
-import type { FetchUrgency, Pins, RowNeed } from "./types.ts";
+import type { FetchUrgency, Pins, RowNeed, RowWait } from "./types.ts";
 
 /**
  * The maximum number of keys in one engine read. Each read costs two messages between threads and one event-loop
@@ -201,6 +201,24 @@ export class Fetches {
     }
     if (fetch.waiting === 0) this.#ready.push(fetch);
     this.#env.requestIteration();
+  }
+
+  /**
+   * Loads one row with a blocking read. Returns false if `wait` has not allowed that or the row is corrupt. The caller
+   * then fetches the row, which reports the corruption between commands. No flush or eviction can happen during the read.
+   */
+  loadNow(keyIndex: KeyIndex, slot: Slot, name: Uint8Array, withValue: boolean, wait: RowWait): boolean {
+    if (!wait.mayWait()) return false;
+    const key = new Uint8Array(KEY_PREFIX_BYTES + name.length);
+    fillStoredKey(key, 0, keyIndex, slot, latin1(name));
+    const value = this.#engine.getNow(key, () => wait.mayWait());
+    if (value === "unread") return false;
+    const row = value === "absent" ? null : this.#codec.readRow(key, value);
+    if (row === undefined) return false;
+    this.misses += 1;
+    this.#rows.key.read(name);
+    this.#rows.load(keyIndex, slot, row, withValue);
+    return true;
   }
 
   /** Pins the row if it is in memory. Returns false if the row has to be read from the engine. */

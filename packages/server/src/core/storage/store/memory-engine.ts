@@ -170,6 +170,12 @@ export class MemoryEngine implements Engine {
     this.#request(readSome, (values) => done(values, where));
   }
 
+  getNow(key: Uint8Array): Uint8Array | "absent" | "unread" {
+    const name = latin1(key);
+    if (this.#dead || this.#tables.lost(name) !== undefined) return "unread";
+    return this.#rows.get(name)?.slice() ?? "absent";
+  }
+
   range(options: RangeOptions, done: (result: RangeResult) => void): void {
     const bounds = copyBounds(options);
     this.#request(() => {

@@ -16,6 +16,7 @@ import type { Fetches } from "./fetches.ts";
 import { FlushState } from "./flush-state.ts";
 import { Lifecycle } from "./lifecycle.ts";
 import type { DatabaseDependencies, MemoryDatabase, StoredState } from "./memory-database.ts";
+import type { KeyIndex } from "./rows/key-index.ts";
 import type { Rows } from "./rows/rows.ts";
 import { SystemRows } from "./system-rows.ts";
 import {
@@ -28,6 +29,7 @@ import {
   type RowHead,
   type RowKind,
   type RowNeed,
+  type RowWait,
 } from "./types.ts";
 
 /**
@@ -43,6 +45,7 @@ export class MemoryKeyspace implements Keyspace {
   readonly lifecycle: Lifecycle;
   readonly #rows: Rows;
   readonly #fetches: Fetches;
+  #wait: RowWait | undefined;
 
   constructor(dependencies: DatabaseDependencies, fetches: Fetches, id: KeyspaceId, stored: StoredState) {
     this.group = dependencies.group;
@@ -65,17 +68,26 @@ export class MemoryKeyspace implements Keyspace {
 
   get(slot: Slot, key: Uint8Array, isShared = true): Row | null | undefined {
     const database = this.databases.forRead(slot);
-    return database === undefined ? null : database.get(hashSlotOf(slot), key, isShared);
+    if (database === undefined) return null;
+    const found = database.get(hashSlotOf(slot), key, isShared);
+    if (found !== undefined || !this.#loadNow(database.keyIndex, slot, key, true)) return found;
+    return database.get(hashSlotOf(slot), key, isShared);
   }
 
   head(slot: Slot, key: Uint8Array): RowHead | null | undefined {
     const database = this.databases.forRead(slot);
-    return database === undefined ? null : database.head(hashSlotOf(slot), key);
+    if (database === undefined) return null;
+    const found = database.head(hashSlotOf(slot), key);
+    if (found !== undefined || !this.#loadNow(database.keyIndex, slot, key, false)) return found;
+    return database.head(hashSlotOf(slot), key);
   }
 
   expiryOf(slot: Slot, key: Uint8Array): number | undefined {
     const database = this.databases.forRead(slot);
-    return database === undefined ? NO_ROW : database.expiryOf(hashSlotOf(slot), key);
+    if (database === undefined) return NO_ROW;
+    const found = database.expiryOf(hashSlotOf(slot), key);
+    if (found !== undefined || !this.#loadNow(database.keyIndex, slot, key, false)) return found;
+    return database.expiryOf(hashSlotOf(slot), key);
   }
 
   kindOf(slot: Slot, key: Uint8Array): RowKind | undefined {
@@ -84,7 +96,20 @@ export class MemoryKeyspace implements Keyspace {
 
   page(slot: Slot, name: Uint8Array, isShared: boolean): Uint8Array | null | undefined {
     const database = this.databases.forRead(slot);
-    return database === undefined ? null : database.page(hashSlotOf(slot), name, isShared);
+    if (database === undefined) return null;
+    const found = database.page(hashSlotOf(slot), name, isShared);
+    if (found !== undefined || !this.#loadNow(database.pageIndex, slot, name, true)) return found;
+    return database.page(hashSlotOf(slot), name, isShared);
+  }
+
+  waitForRows(wait: RowWait | undefined): void {
+    this.#wait = wait;
+  }
+
+  #loadNow(keyIndex: KeyIndex, slot: Slot, name: Uint8Array, withValue: boolean): boolean {
+    const wait = this.#wait;
+    if (wait === undefined || this.lifecycle.state !== "live") return false;
+    return this.#fetches.loadNow(keyIndex, hashSlotOf(slot), name, withValue, wait);
   }
 
   get lastAddress(): number {

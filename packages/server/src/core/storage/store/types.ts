@@ -102,6 +102,12 @@ export interface Pins {
   release(): void;
 }
 
+/** Decides whether a look-up may block until its row has been read from the engine. */
+export interface RowWait {
+  /** Called before each blocking read, and every few milliseconds during it. It must not use the store. */
+  mayWait(): boolean;
+}
+
 /** The store's callbacks for one keyspace. The replica implements them. */
 export interface KeyspaceOwner {
   /**
@@ -231,6 +237,12 @@ export interface Keyspace {
    * caller must check its rows after `done`, and fetch again if one is missing.
    */
   fetch(needs: readonly RowNeed[], done: (pins: Pins) => void, urgency?: FetchUrgency): void;
+  /**
+   * Until this is called with undefined, which must happen in the same event, `get`, `head`, `expiryOf` and `page` read
+   * a missing row from the engine while `wait` allows it. Such rows are not pinned. A keyspace whose rows come from
+   * other nodes lacks this method.
+   */
+  waitForRows?(wait: RowWait | undefined): void;
   /** Returns a system row. System rows are always in memory, and their names are short latin1 strings. */
   system(name: string): Uint8Array | undefined;
   /** Returns the names of the system rows that start with `prefix`, sorted. */

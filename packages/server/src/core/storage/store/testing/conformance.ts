@@ -76,6 +76,14 @@ export function conformance(open: () => Promise<EngineUnderTest>): void {
     expect(await Promise.all([late, lateRange, lateWrite])).toEqual([false, false, false]);
   });
 
+  check("a blocking read sees what was written, and leaves other reads in flight alone", async ({ engine }) => {
+    await write(engine, { a: "1", b: "" });
+    const inFlight = getText(engine, "a");
+    const found = ["a", "b", "c"].map((key) => engine.getNow(bytes(key), () => true));
+    expect(found.map((value) => (typeof value === "string" ? value : latin1(value)))).toEqual(["1", "", "absent"]);
+    expect(await inFlight).toEqual(["1"]);
+  });
+
   check("later changes of one batch win over earlier ones", async ({ engine }) => {
     const batch = engine.batch();
     batch.put(bytes("a"), bytes("1"));
