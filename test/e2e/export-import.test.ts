@@ -108,11 +108,8 @@ test.skipIf(redisVersion() === undefined)(
     await connection.call(["SET", "longer", Buffer.alloc(VALUE_BYTES_MAX + 1)]);
 
     const taken = await sherd("copy", "--from", `127.0.0.1:${one.port}`, "--to", `127.0.0.1:${port}`);
-    expect(taken.output).toContain("copied 6 keys");
-    expect(taken.output).toContain(
-      `left out: 1 key (sherd stores strings of up to ${VALUE_BYTES_MAX} bytes): "longer"\n`,
-    );
-    expect(taken.code).toBe(1);
+    expect(taken.output).toContain("copied 7 keys");
+    expect(taken.code).toBe(0);
 
     const directory = mkdtempSync(join(tmpdir(), "sherd-data-"));
     onTestFinished(() => rmSync(directory, { recursive: true }));
@@ -120,7 +117,8 @@ test.skipIf(redisVersion() === undefined)(
     expect(await sherd("export", file, "--port", `${port}`)).toMatchObject({ code: 0 });
     expect(await sherd("import", file, "--port", `${two.port}`)).toMatchObject({ code: 0 });
     const back = two.connection;
-    expect(await back.call(["DBSIZE"])).toBe(6);
+    expect(await back.call(["DBSIZE"])).toBe(7);
+    expect(await back.call(["STRLEN", "longer"])).toBe(VALUE_BYTES_MAX + 1);
     // The idle time of a pending entry keeps growing.
     const withoutIdle = (value: unknown): unknown =>
       JSON.parse(JSON.stringify(value), (name, one) => (name === "2" && typeof one === "number" ? 0 : one));
@@ -138,7 +136,7 @@ test.skipIf(redisVersion() === undefined)(
     // Existing keys are kept by default.
     await back.call(["SET", "long", "changed"]);
     const again = await sherd("import", file, "--port", `${two.port}`);
-    expect(again.output).toContain("already present: 5 keys\n");
+    expect(again.output).toContain("already present: 6 keys\n");
     expect(again.output).toContain('with a different value or TTL: 1 key: "long"');
     expect(again.code).toBe(1);
     expect(await sherd("import", file, "--port", `${two.port}`, "--skip-existing")).toMatchObject({ code: 0 });

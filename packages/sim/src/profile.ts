@@ -1,3 +1,4 @@
+import type { Paging } from "sherd/core/base";
 import { ROW_WORK_BYTES } from "sherd/core/execution/admission";
 import { CLIENT_SESSION_LIMITS, type ClientSessionLimits } from "sherd/core/execution/state-machine";
 import type { EngineKind } from "./engine/index.ts";
@@ -68,7 +69,7 @@ export function drawProfile(random: Random, name = "default"): Profile {
     faultsMsMin: kind.compacting === true ? COMPACTING_MS : 0,
     sizes: {
       ...drawSizes(random, compacting),
-      ...(limits.chance(0.4) && drawTinyLimits(limits, calm)),
+      ...(limits.chance(0.4) ? drawTinyLimits(limits, calm) : { paging: drawPaging(random.stream("paging")) }),
       ...(repeaters > 0 && { clientSessions: drawSessionLimits(random.stream("sessions")) }),
     },
     diskWriteMs: random.chance(0.3) ? [2, 30] : [0.1, 1],
@@ -97,6 +98,13 @@ function keepOutside(random: Random, profile: Profile): Profile {
   };
   return { ...profile, sizes };
 }
+
+/** Draws sizes at which the clients' values are stored in pages. Reading one then needs more rows than the tiny limits allow. */
+const drawPaging = (random: Random): Paging => ({
+  rowBytesMax: random.pick([128, 512, 1_024]),
+  editedRowBytesMax: random.pick([8, 64]),
+  stringPageBytes: random.pick([64, 256]),
+});
 
 /** Draws the limits of client sessions. Half of the runs use the production limits, so no session expires early. */
 function drawSessionLimits(random: Random): ClientSessionLimits {

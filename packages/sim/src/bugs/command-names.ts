@@ -25,3 +25,4 @@ export const STREAMS: CommandNames = list("xadd xrange xread xreadgroup xack xgr
 export const USUAL: CommandNames = list(
   `${KEYS} set setex getset append incr mget mset msetnx setrange bitop hset hdel hgetall rpush lpop ltrim sadd srem zadd zrem`,
 );
+export const STRINGS: CommandNames = list("set get append setrange setbit getbit bitfield bitop getex copy del rename");

@@ -53,6 +53,19 @@ export const copyReusesId: Sabotage = family("generic", (values) => ({
   allocateValueId: () => Math.max(1, values.allocateValueId() - 1),
 }));
 
+/** Lower page numbers of a string are page maps (docs/formats/values.md). */
+const FIRST_DATA_PAGE = 2 ** 20;
+
+/** No replica edits a data page of a string in place. */
+export const stringEditLost: Sabotage = family("string", (pages) => ({
+  editPage: (slot, id, edit) => (edit.number < FIRST_DATA_PAGE ? pages.editPage(slot, id, edit) : undefined),
+}));
+
+/** No replica edits a page map in place. */
+export const stringMapForgotten: Sabotage = family("string", (pages) => ({
+  editPage: (slot, id, edit) => (edit.number < FIRST_DATA_PAGE ? undefined : pages.editPage(slot, id, edit)),
+}));
+
 /** No replica frees the pages that LTRIM unlinks. */
 export const pagesLeaked: Sabotage = family("list", () => ({ unlink: () => undefined }));
 

@@ -1,5 +1,5 @@
 import type { Bug } from "./bug.ts";
-import { FIELD_EXPIRY, HASHES, LISTS, SETS, SORTED_SETS, STREAMS } from "./command-names.ts";
+import { FIELD_EXPIRY, HASHES, LISTS, SETS, SORTED_SETS, STREAMS, STRINGS } from "./command-names.ts";
 import { fieldExpiryIndexLost } from "./keyspace-bugs.ts";
 import { changedInFlush, versionKept } from "./store-bugs.ts";
 import {
@@ -11,6 +11,8 @@ import {
   lastIdForgotten,
   pageForgotten,
   pagesLeaked,
+  stringEditLost,
+  stringMapForgotten,
   unlinkedPagesKept,
   valueIdsPerProcess,
 } from "./value-bugs.ts";
@@ -32,6 +34,22 @@ export const valueBugs: readonly Bug[] = [
     profile: "crashes",
     commandNames: LISTS,
     foundBySeed: 2n,
+  },
+  {
+    name: "string-edit-lost",
+    what: "no replica applies an in-place change to a data page of a string",
+    make: () => stringEditLost,
+    profile: "calm",
+    commandNames: STRINGS,
+    foundBySeed: 1n,
+  },
+  {
+    name: "string-map-forgotten",
+    what: "a new page of a string is not recorded in its page map, so it reads as zeros and is never freed",
+    make: () => stringMapForgotten,
+    profile: "crashes",
+    commandNames: STRINGS,
+    foundBySeed: 1n,
   },
   {
     name: "hash-seed-per-process",

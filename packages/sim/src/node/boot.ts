@@ -202,6 +202,7 @@ export class Boot {
           sessions: sizes.sessions,
           clientSessions: sizes.clientSessions,
           command: sizes.command,
+          paging: sizes.paging,
           clockCheckBytes: sizes.clockCheckBytes,
           warmedFromKeys: 0,
         },

@@ -1,5 +1,5 @@
 import { createHash } from "node:crypto";
-import { assert, LEVEL_NEWEST, type Level, SherdError } from "sherd/core/base";
+import { assert, LEVEL_NEWEST, type Level, type Paging, SherdError } from "sherd/core/base";
 import type { AdmissionLimits } from "sherd/core/execution/admission";
 import type { ScriptEngine } from "sherd/core/execution/scripting";
 import type { ClientSessionLimits, CommandLimits, SessionLimits } from "sherd/core/execution/state-machine";
@@ -35,6 +35,7 @@ export interface Sizes {
   readonly clientSessions?: ClientSessionLimits;
   readonly admission?: AdmissionLimits;
   readonly command?: CommandLimits;
+  readonly paging?: Paging;
   /** The amount of work after which a replica that applies an entry checks whether its time slice is over. */
   readonly clockCheckBytes?: number;
   /** The maximum number of rows that one read of an engine snapshot returns. */

@@ -111,6 +111,8 @@ function watchPages(values: CollectionPages, rows: string[]): CollectionPages {
       values.unlink(slot, value, pages);
     },
     allocateValueId: () => values.allocateValueId(),
+    paging: values.paging,
+    charge: (bytes) => values.charge(bytes),
     random: () => values.random(),
     seeds: values.seeds,
   };

@@ -92,6 +92,31 @@ test("a missing page is reported with its key", async () => {
   expect(problems).toEqual([expect.stringMatching(/^\{k\}hash: its page \d+ is missing or corrupt$/)]);
 });
 
+test("the pages of strings and of split elements are checked too", async () => {
+  const log = new Entries().raise();
+  const long = "x".repeat(5_000);
+  log.add(
+    `set {k}string ${long}`,
+    "setbit {k}string 9000000 1",
+    `set {k}gone ${long}`,
+    "del {k}gone",
+    `rpush {k}list ${long}`,
+  );
+  const replica = new Replica(1 << 30, { paging: { rowBytesMax: 1_024, editedRowBytesMax: 64, stringPageBytes: 64 } });
+  replica.apply(log);
+  replica.flush();
+  // The string has two maps and 80 data pages.
+  expect(await check(replica)).toEqual({ problems: [], checked: { keys: 2, values: 2, pages: 82 + 5 } });
+  const pages = await pagesOf(replica);
+  write(replica, (batch) => {
+    for (const [key] of pages.filter((_, at) => at === 10 || at === pages.length - 1)) batch.delete(key);
+  });
+  expect((await check(replica)).problems).toEqual([
+    expect.stringMatching(/^\{k\}list: its page \d+ is missing or corrupt$/),
+    expect.stringMatching(/^\{k\}string: its page \d+ is missing or corrupt$/),
+  ]);
+});
+
 test("a leaked page is reported as a note", async () => {
   const replica = filled();
   const [[key, value]] = (await pagesOf(replica)) as [[Uint8Array, Uint8Array]];

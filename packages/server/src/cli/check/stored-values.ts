@@ -8,6 +8,7 @@ import {
   pagesBelow,
   rootsOf,
   type UnlinkedPage,
+  valuePages,
 } from "../../core/storage/btree/index.ts";
 import {
   type Row,
@@ -56,7 +57,7 @@ export const pageName = (id: number, page: number): string => {
 };
 
 /**
- * Verifies all collections that are stored as B+trees. It checks that each tree is complete, that its element counts
+ * Verifies all values that are stored in pages. It checks that each tree is complete, that its element counts
  * are correct, that its elements are sorted, and that no page has leaked. Memory use grows with the number of
  * collections in a slot, not with their sizes.
  */
@@ -188,11 +189,11 @@ class KeyspaceCheck {
 
   async #value(slot: Slot, key: Uint8Array, row: Row, values: Pages): Promise<void> {
     const id = idOf(row.payload);
-    const trees = rootsOf(row.payload);
     const walk = new TreeCheck((pages) => this.#read(slot, id, pages));
     if (hasClaimPage(row.payload)) walk.pages += 1;
     try {
-      for (const { page, elementCount, leaf } of trees) await walk.tree(page, leaf, elementCount);
+      if (row.kind === RowKind.pagedString) await walk.string(row.payload);
+      else for (const { page, elementCount, leaf } of rootsOf(row.payload)) await walk.tree(page, leaf, elementCount);
     } catch (error) {
       if (!(error instanceof CorruptValue)) throw error;
       this.#report({ space: this.#space, slot, key, what: error.message });
@@ -255,7 +256,7 @@ class KeyspaceCheck {
   }
 }
 
-/** Traverses one collection. Each page is read once, and the children of a page are read in one batch. */
+/** Traverses one value. Each page is read once, and the children of a page are read in one batch. */
 class TreeCheck {
   /** The number of pages visited. */
   pages = 0;
@@ -275,23 +276,37 @@ class TreeCheck {
       throw new CorruptValue(`its element count is ${members}, but it has ${found} elements`);
   }
 
-  async #pagesOf(numbers: readonly number[], atOnce = PAGES_AT_ONCE): Promise<readonly Uint8Array[]> {
+  /** Verifies that a string has every page that its page maps list. */
+  async string(head: Uint8Array): Promise<void> {
+    for (const map of await this.#pagesOf(valuePages(head).map(({ page }) => page)))
+      await this.#visit(
+        pagesBelow(map, false).map(({ page }) => page),
+        PAGES_AT_ONCE,
+      );
+  }
+
+  async #pagesOf(numbers: readonly number[]): Promise<readonly Uint8Array[]> {
     const pages: Uint8Array[] = [];
+    await this.#visit(numbers, PAGES_AT_ONCE, (page) => pages.push(page));
+    return pages;
+  }
+
+  /** Reads the pages in batches, and verifies that they exist. */
+  async #visit(numbers: readonly number[], atOnce: number, take?: (page: Uint8Array) => void): Promise<void> {
     for (let from = 0; from < numbers.length; from += atOnce) {
       const some = numbers.slice(from, from + atOnce);
       for (const [at, page] of (await this.#read(some)).entries()) {
         if (page === undefined) throw new CorruptValue(`its page ${some[at]} is missing or corrupt`);
-        if (atOnce === PAGES_AT_ONCE) pages.push(page);
+        take?.(page);
       }
     }
     this.pages += numbers.length;
-    return pages;
   }
 
   /** Verifies a subtree and returns its number of elements. */
   async #subtree(number: number, page: Uint8Array): Promise<number> {
     const { level, entries, children, overflowPages: rests, sortKeys: places } = inspectPage(page);
-    await this.#pagesOf(rests, OVERFLOW_PAGES_AT_ONCE);
+    await this.#visit(rests, OVERFLOW_PAGES_AT_ONCE);
     if (level === 0) {
       for (const place of places) {
         if (this.#last !== undefined && !mayFollow(place, this.#last)) {

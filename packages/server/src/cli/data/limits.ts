@@ -54,6 +54,8 @@ export const STEP_MEMBERS_MAX = 1_000;
 export const STEP_WORDS_MAX = 8_000;
 /** Words of one command in a script: Lua's `unpack` returns fewer than 8,000 values. */
 export const SCRIPT_COMMAND_WORDS_MAX = 7_900;
+/** A larger command is sent by itself instead of through a script, which would hold several copies of it. */
+export const SCRIPT_COMMAND_BYTES_MAX: number = 8 * MIB + 1 * KIB;
 /** The TTL of a staging key, renewed by each step: what a killed import leaves behind expires after this time. */
 export const STAGING_TTL_MS = 600_000;
 /** Attempts to store a value whose staging key disappears, for example by eviction. */

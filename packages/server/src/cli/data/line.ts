@@ -1,4 +1,4 @@
-import { DATABASES, KEY_BYTES_MAX, VALUE_BYTES_MAX } from "../../core/base/index.ts";
+import { DATABASES, ELEMENT_BYTES_MAX, KEY_BYTES_MAX, VALUE_BYTES_MAX } from "../../core/base/index.ts";
 import { decodeBytes, encodeBytes, InvalidLine, quoted } from "./json-bytes.ts";
 import type { DataRecord, LeftOut, LeftOutKey } from "./record.ts";
 import { isStep } from "./stream-steps.ts";
@@ -30,8 +30,8 @@ export const VERSION = {
   chunks: 3,
 } as const;
 
-/** Any character may be written as `\u0041`, six bytes for one. The rest of a line is short. */
-export const LINE_BYTES_MAX: number = 6 * (KEY_BYTES_MAX + VALUE_BYTES_MAX) + 4096;
+/** A line has at most one very large element, in which escapes take two bytes for one. The rest of a line is short. */
+export const LINE_BYTES_MAX: number = 2 * (ELEMENT_BYTES_MAX + VALUE_BYTES_MAX);
 
 type Fields = Readonly<Record<string, unknown>>;
 
@@ -163,7 +163,7 @@ function parseKey(fields: Fields): KeyLine {
 }
 
 const decodeParts = (parts: readonly unknown[]): Uint8Array[] =>
-  parts.map((part) => decodeBytes(part, VALUE_BYTES_MAX, 'an element of "value"'));
+  parts.map((part) => decodeBytes(part, ELEMENT_BYTES_MAX, 'an element of "value"'));
 
 function decodeItems(type: ValueType, { value, fieldsExpireAtMs }: Fields): Chunk {
   if (type === "string") return [[decodeBytes(value, VALUE_BYTES_MAX, '"value"')]];

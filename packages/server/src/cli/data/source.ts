@@ -1,5 +1,5 @@
 import { RespError, type RespValue } from "@sherd/client";
-import { VALUE_BYTES_MAX } from "../../core/base/index.ts";
+import { ELEMENT_BYTES_MAX } from "../../core/base/index.ts";
 import { ITEM_PARTS_MAX, PAGE_MEMBERS_MAX, WATCH_ATTEMPTS_MAX } from "./limits.ts";
 import { type Command, clockMs, firstError, isUnknownCommand, listOf } from "./replies.ts";
 import type { Store } from "./store.ts";
@@ -18,16 +18,10 @@ export type Attempt =
 /** Thrown for a key that no further attempt can read. The message is the reason for leaving it out. */
 export class Unreadable extends Error {}
 
-/** The name and the id in the step of a stream entry do not count towards the entry's size limit. */
-const STEP_OVERHEAD_BYTES = 64;
-
 /** Adds an item that was read from a store, unless it is too large for a line of an export and for sherd. */
 export function addChecked(value: ChunkedValue, item: Item): void {
-  const bytes = bytesOfItem(item);
-  const fits =
-    bytes <= VALUE_BYTES_MAX ||
-    (bytes <= VALUE_BYTES_MAX + STEP_OVERHEAD_BYTES && item.every(({ length }) => length <= VALUE_BYTES_MAX));
-  if (!fits || item.length > ITEM_PARTS_MAX) throw new Unreadable(`a member is larger than ${VALUE_BYTES_MAX} bytes`);
+  if (bytesOfItem(item) > ELEMENT_BYTES_MAX || item.length > ITEM_PARTS_MAX)
+    throw new Unreadable(`a member is larger than ${ELEMENT_BYTES_MAX} bytes`);
   value.add(item);
 }
 

@@ -1,9 +1,16 @@
 import { RespError, type RespValue } from "@sherd/client";
 import { SherdError } from "../../core/base/index.ts";
 import { describeBytes, sentence } from "../target/types.ts";
-import { CHUNK_BYTES, STAGING_ATTEMPTS_MAX, STAGING_TTL_MS, STEP_MEMBERS_MAX, STEP_WORDS_MAX } from "./limits.ts";
+import {
+  CHUNK_BYTES,
+  SCRIPT_COMMAND_BYTES_MAX,
+  STAGING_ATTEMPTS_MAX,
+  STAGING_TTL_MS,
+  STEP_MEMBERS_MAX,
+  STEP_WORDS_MAX,
+} from "./limits.ts";
 import type { DataRecord } from "./record.ts";
-import type { Command, Word } from "./replies.ts";
+import { type Command, firstError, listOf, type Word } from "./replies.ts";
 import { stagingKeysOf } from "./slot-keys.ts";
 import type { Store } from "./store.ts";
 import { commandsOfSteps } from "./stream-steps.ts";
@@ -15,6 +22,9 @@ import { type ChunkedValue, isFieldExpired } from "./value.ts";
  *
  * Each step is one script, which also renames the staging key to the name that the next step expects. The name thus records
  * how many steps have run, and a step that is sent again after a lost reply does not run twice.
+ *
+ * A very large element is added between two scripts, by a transaction. If that had to be sent twice, it may have run
+ * twice, and the value is built again under new staging keys.
  *
  * An ACL may allow the real key and not the staging keys. A value that needs only one step is then built under its real key,
  * which is still atomic. But if the server rejects one of its commands, a value that it was to replace is lost.
@@ -77,7 +87,7 @@ export async function storeStaged(write: StagedWrite): Promise<Outcome> {
     if (outcome !== "lost") return outcome;
   }
   const detail =
-    `storing ${describeBytes(write.record.key)} at ${write.store.name}: its staging key disappeared ${STAGING_ATTEMPTS_MAX} times. ` +
+    `storing ${describeBytes(write.record.key)} at ${write.store.name}: its staging key disappeared ${STAGING_ATTEMPTS_MAX} times, or the connection was lost as often. ` +
     "Check that the server does not evict keys (maxmemory) and that no client flushes the database.";
   throw new SherdError("SHERD_OPERATION_FAILED", detail);
 }
@@ -88,7 +98,12 @@ async function runSteps({ store, record, value, replaces, onCommit }: StagedWrit
   const hasCounters = !/^[0-6]\./.test(store.topology.version ?? "");
   let step = 0;
   let isStaged = false;
-  for (const { words, isLast } of stepsOf(commandsOf(value, hasCounters))) {
+  for (const { words, isLast, isScript } of stepsOf(commandsOf(value, hasCounters))) {
+    if (!isScript) {
+      if (!(await runLargeCommand(store, key, stagingKey(step), words, isStaged))) return "lost";
+      isStaged = true;
+      continue;
+    }
     const keys = [key, stagingKey(step), stagingKey(step + 1)];
     const modes = [
       replaces ? "replace" : "keep",
@@ -112,6 +127,34 @@ async function runSteps({ store, record, value, replaces, onCommit }: StagedWrit
   return "expired";
 }
 
+/** Runs a command on the staging key, which must exist if `isStaged`. Returns false if the value must be built again. */
+async function runLargeCommand(
+  store: Store,
+  key: Uint8Array,
+  stagingKey: Uint8Array,
+  [name, ...words]: Command,
+  isStaged: boolean,
+): Promise<boolean> {
+  let sends = 0;
+  const commands = [
+    ["EXISTS", stagingKey],
+    [name as Word, stagingKey, ...words],
+    ["PEXPIRE", stagingKey, String(STAGING_TTL_MS)],
+  ];
+  const replies = await store.pipeline(key, [["MULTI"], ...commands, ["EXEC"]], () => {
+    sends += 1;
+  });
+  const refusal = firstError(replies);
+  if (refusal?.kind === "NOPERM") throw notAllowed(store, key, stagingKey, refusal);
+  if (refusal !== undefined) throw store.failure("storing", key, refusal);
+  const [existed, reply] = listOf(replies.at(-1));
+  const isIntact = sends === 1 && (existed === 1) === isStaged;
+  if (isIntact && !(reply instanceof RespError)) return true;
+  await store.call(key, ["DEL", stagingKey]);
+  if (isIntact) throw store.failure("storing", key, reply);
+  return false;
+}
+
 function notAllowed(store: Store, key: Uint8Array, stagingKey: Uint8Array, { message }: RespError): SherdError {
   const detail =
     `storing ${describeBytes(key)} at ${store.name}: ${sentence(message)} A value of this size is built under a staging key such as ` +
@@ -119,27 +162,44 @@ function notAllowed(store: Store, key: Uint8Array, stagingKey: Uint8Array, { mes
   return new SherdError("SHERD_OPERATION_FAILED", detail);
 }
 
+interface Step {
+  /** The arguments of a script, or one large command without its key. */
+  readonly words: Command;
+  readonly isScript: boolean;
+  /** The last step is always a script. */
+  readonly isLast: boolean;
+}
+
 /** Packs commands into the arguments of scripts. */
-function* stepsOf(commands: Iterable<Command>): Generator<{ readonly words: Command; readonly isLast: boolean }> {
+function* stepsOf(commands: Iterable<Command>): Generator<Step> {
   let words: Word[] = [];
   let bytes = 0;
   let count = 0;
+  let isEmpty = true;
   for (const command of commands) {
+    isEmpty = false;
     const size = bytesOfWords(command);
+    // XGROUP does not have its key first.
+    if (size > SCRIPT_COMMAND_BYTES_MAX && command[0] !== "xgroup") {
+      if (words.length > 0) yield { words, isScript: true, isLast: false };
+      [words, bytes, count] = [[], 0, 0];
+      yield { words: command, isScript: false, isLast: false };
+      continue;
+    }
     const members = membersOf(command);
     const isFull =
       bytes + size > CHUNK_BYTES ||
       words.length + command.length > STEP_WORDS_MAX ||
       count + members > STEP_MEMBERS_MAX;
     if (isFull && words.length > 0) {
-      yield { words, isLast: false };
+      yield { words, isScript: true, isLast: false };
       [words, bytes, count] = [[], 0, 0];
     }
     words.push(String(command.length), ...command);
     bytes += size;
     count += members;
   }
-  if (words.length > 0) yield { words, isLast: true };
+  if (!isEmpty) yield { words, isScript: true, isLast: true };
 }
 
 const bytesOfWords = (words: Command): number => words.reduce((sum, { length }) => sum + length, 0);

@@ -101,8 +101,11 @@ export class Store {
   }
 
   /** The same for several commands, which are sent on one connection with nothing between them. */
-  pipeline(key: Uint8Array, commands: readonly Command[]): Promise<readonly RespValue[]> {
-    return this.#retrier.run(() => this.#connections.callTogether(key, commands));
+  pipeline(key: Uint8Array, commands: readonly Command[], onSend?: () => void): Promise<readonly RespValue[]> {
+    return this.#retrier.run(() => {
+      onSend?.();
+      return this.#connections.callTogether(key, commands);
+    });
   }
 
   /** The server to which commands on this key go, according to the latest slot map. */

@@ -49,6 +49,7 @@ export class ChunkedValue {
   #bytes = 0;
   #cost = 0;
   #widestItem = 0;
+  #largestItemBytes = 0;
   readonly #held: Chunk[] = [];
   #spool: Spool | undefined;
   #closedChunks = 0;
@@ -75,6 +76,11 @@ export class ChunkedValue {
     return this.#widestItem;
   }
 
+  /** The bytes of the largest item. */
+  get largestItemBytes(): number {
+    return this.#largestItemBytes;
+  }
+
   get chunkCount(): number {
     return this.#closedChunks + (this.#open.length > 0 ? 1 : 0);
   }
@@ -88,6 +94,7 @@ export class ChunkedValue {
     this.#bytes += bytes;
     this.#cost += cost;
     this.#widestItem = Math.max(this.#widestItem, item.length);
+    this.#largestItemBytes = Math.max(this.#largestItemBytes, bytes);
   }
 
   *chunks(): Generator<Chunk> {

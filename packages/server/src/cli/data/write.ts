@@ -1,4 +1,5 @@
-import { SherdError, VALUE_BYTES_MAX } from "../../core/base/index.ts";
+import { RespError } from "@sherd/client";
+import { SherdError, STRING_BYTES_MAX, VALUE_BYTES_MAX } from "../../core/base/index.ts";
 import { Budget } from "./budget.ts";
 import { digestOf } from "./digest.ts";
 import { IN_FLIGHT_BYTES_MAX, KEY_COST_BYTES, SCRIPT_COMMAND_WORDS_MAX, UNSPOOLED_BYTES_MAX } from "./limits.ts";
@@ -111,7 +112,11 @@ export class Writer implements Sink {
       return;
     }
     const reader = await this.#readerOf(record.database);
-    const reason = record.value instanceof ChunkedValue ? whyUnstorable(record.value, reader.source) : undefined;
+    const { key, value } = record;
+    const reason =
+      value instanceof ChunkedValue
+        ? (whyUnstorable(value, reader.source) ?? (await whyTooLarge(key, value, reader.source.store)))
+        : undefined;
     if (reason !== undefined) return this.leaveOut({ ...record, reason });
 
     let commits = 0;
@@ -130,10 +135,22 @@ export class Writer implements Sink {
   }
 }
 
-function whyUnstorable(value: ChunkedValue, { store, hasFieldExpiry }: Source): string | undefined {
-  if (value.type === "string" && store.topology.kind === "sherd" && value.bytes > VALUE_BYTES_MAX) {
-    return `sherd stores strings of up to ${VALUE_BYTES_MAX} bytes`;
-  }
+/** The name and the id in the step of a stream entry do not count towards the entry's size limit. */
+const STEP_OVERHEAD_BYTES = 64;
+/** A script runs by the rules of its shard's format level, and only level 3 accepts this offset. */
+const LEVEL_PROBE = `return redis.pcall('getbit', KEYS[1], '${STRING_BYTES_MAX * 8 - 1}')`;
+
+async function whyTooLarge(key: Uint8Array, value: ChunkedValue, store: Store): Promise<string | undefined> {
+  const isString = value.type === "string";
+  const bytes = isString ? value.bytes : value.largestItemBytes - (value.type === "stream" ? STEP_OVERHEAD_BYTES : 0);
+  if (store.topology.kind !== "sherd" || bytes <= VALUE_BYTES_MAX) return undefined;
+  if (bytes > STRING_BYTES_MAX) return `sherd stores strings of up to ${STRING_BYTES_MAX} bytes`;
+  const reply = await store.call(key, ["EVAL", LEVEL_PROBE, "1", key]);
+  if (!(reply instanceof RespError) || !/bit offset|unknown command/.test(reply.message)) return undefined;
+  return `the target stores ${isString ? "strings" : "members"} of up to ${VALUE_BYTES_MAX} bytes until it is upgraded`;
+}
+
+function whyUnstorable(value: ChunkedValue, { hasFieldExpiry }: Source): string | undefined {
   if (value.type === "hash" && value.widestItem > 2 && !hasFieldExpiry) {
     return "the target does not support hash fields with a TTL, which need Redis 7.4 or Valkey 9";
   }

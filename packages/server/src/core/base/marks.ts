@@ -8,6 +8,7 @@
 export const MARKS = [
   "admission: work waits for a time slice",
   "admission: writes wait for a flush",
+  "btree: element gets several overflow pages",
   "client session: expired",
   "client session: limit reached",
   "client session: reply not kept",
@@ -90,6 +91,8 @@ export const MARKS = [
   "store: partial snapshot resumed",
   "store: row changed while it was fetched",
   "store: stage dropped",
+  "strings: converted to pages",
+  "strings: written as pages",
   "upgrade: a level is raised",
 ] as const;
 export type Mark = (typeof MARKS)[number];

@@ -22,7 +22,7 @@ beforeEach(() => {
     env: { monotonicMs: () => nowMs },
     admission: { limits: ADMISSION_LIMITS },
     shardOf: () => groupId(1),
-    replicaOf: () => ({ stateMachine: { keyspace: { lengthOf: (_slot, key) => lengths.get(latin1(key)) } } }),
+    replicaOf: () => ({ stateMachine: { level: 2, keyspace: { lengthOf: (_slot, key) => lengths.get(latin1(key)) } } }),
   });
 });
 

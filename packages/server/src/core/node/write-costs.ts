@@ -1,4 +1,4 @@
-import { type GroupId, latin1, type Slot, VALUE_BYTES_MAX } from "../base/index.ts";
+import { type GroupId, LEVEL_NEWEST, type Level, latin1, type Slot, VALUE_BYTES_MAX } from "../base/index.ts";
 import type { Env } from "../env/index.ts";
 import { type AdmissionLimits, LONG_WRITE_TIMES } from "../execution/admission/index.ts";
 import {
@@ -23,9 +23,11 @@ export interface WriteCostsDependencies {
   readonly env: Pick<Env, "monotonicMs">;
   readonly admission: { readonly limits: AdmissionLimits };
   shardOf(slot: Slot): GroupId | undefined;
-  replicaOf(
-    group: GroupId,
-  ): { readonly stateMachine: { readonly keyspace: Pick<StateMachine["keyspace"], "lengthOf"> } } | undefined;
+  replicaOf(group: GroupId):
+    | {
+        readonly stateMachine: { readonly level: Level; readonly keyspace: Pick<StateMachine["keyspace"], "lengthOf"> };
+      }
+    | undefined;
 }
 
 interface Grown {
@@ -57,14 +59,22 @@ export class WriteCosts implements FutureLengths {
   }
 
   #ofCommand(spec: CommandSpec, slot: Slot, args: readonly Uint8Array[]): number {
-    const weight = estimatedCostOf(spec, slot, args, this);
-    const growth = growthOf(spec, args);
+    // Only `growth` depends on the level, so other commands need not look it up.
+    const level = spec.cost.growth === undefined ? LEVEL_NEWEST : this.#levelOf(slot);
+    const weight = estimatedCostOf(spec, slot, args, this, level);
+    const growth = growthOf(spec, args, level);
     if (growth === 0) return weight;
     const key = args[0] as Uint8Array;
     // `growth` adds nothing if the value is already that long.
     const bytes = weight + Math.max(0, growth - this.longest(slot, key));
     if (growth >= this.#dependencies.admission.limits.expensiveWriteBytes) this.#remember(latin1(key), growth);
     return bytes;
+  }
+
+  /** Without a local replica, the shard is assumed to have the newest level. */
+  #levelOf(slot: Slot): Level {
+    const group = this.#dependencies.shardOf(slot);
+    return (group === undefined ? undefined : this.#dependencies.replicaOf(group))?.stateMachine.level ?? LEVEL_NEWEST;
   }
 
   #written(bytes: number): number {
@@ -76,7 +86,7 @@ export class WriteCosts implements FutureLengths {
   }
 
   #ofTransaction(commands: TransactionBody, slot: Slot): number {
-    const costs = costsIn(commands);
+    const costs = costsIn(commands, this.#levelOf(slot));
     // A later command may read the longest value that an earlier command of the transaction creates.
     const lengths = costs.values.map(({ key }) => Math.max(costs.growthMost, this.longest(slot, key)));
     return workAtMost(costs, lengths) - costs.argumentBytes;

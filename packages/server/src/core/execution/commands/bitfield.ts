@@ -1,4 +1,6 @@
-import { EMPTY_BYTES, type Slot } from "../../base/index.ts";
+import { EMPTY_BYTES, type Slot, STRING_BYTES_MAX } from "../../base/index.ts";
+import type { PagedString } from "../../storage/btree/index.ts";
+import { RowKind } from "../../storage/store/index.ts";
 import {
   type FieldType,
   fit,
@@ -17,7 +19,8 @@ import { err, NOT_AN_INTEGER, SYNTAX_ERROR } from "./errors.ts";
 import { exact, parseShortInteger, parseWhole } from "./integer-text.ts";
 import { isWord, word } from "./keywords.ts";
 import { integer } from "./replies.ts";
-import { growsTooLong, isString, putChanged, toChange, WRONG_TYPE } from "./string-row.ts";
+import { changesPages, openToChange, saveChanges } from "./string-pages.ts";
+import { checksWithLimit, growsTooLong, isString, putChanged, toChange, WRONG_TYPE } from "./string-row.ts";
 import { type CommandContext, type CommandSpec, NIL, NOT_RESIDENT, ONE_KEY, type Reply } from "./types.ts";
 
 const INVALID_TYPE = err(
@@ -55,11 +58,11 @@ function typeOf(text: Uint8Array): FieldType | undefined {
 }
 
 /** Parses an offset in bits or, after `#`, in multiples of the field's width. */
-const offsetOf = (text: Uint8Array, { bits }: FieldType): number | undefined =>
-  text[0] === HASH ? parseBitOffset(text, bits, 1) : parseBitOffset(text);
+const offsetOf = (text: Uint8Array, { bits }: FieldType, bytesMax: number): number | undefined =>
+  text[0] === HASH ? parseBitOffset(text, bytesMax, bits, 1) : parseBitOffset(text, bytesMax);
 
 /** Parses the operations that follow the key, or returns an error. */
-function operationsOf(args: readonly Uint8Array[]): Operation[] | Reply {
+function operationsOf(args: readonly Uint8Array[], bytesMax = STRING_BYTES_MAX): Operation[] | Reply {
   const operations: Operation[] = [];
   let overflow: Overflow = "wrap";
   let at = 1;
@@ -77,7 +80,7 @@ function operationsOf(args: readonly Uint8Array[]): Operation[] | Reply {
     if (kind === undefined || remaining < (kind === "get" ? 2 : 3)) return SYNTAX_ERROR;
     const type = typeOf(args[at + 1] as Uint8Array);
     if (type === undefined) return INVALID_TYPE;
-    const offset = offsetOf(args[at + 2] as Uint8Array, type);
+    const offset = offsetOf(args[at + 2] as Uint8Array, type, bytesMax);
     if (offset === undefined) return BIT_OFFSET_OUT_OF_RANGE;
     const value = kind === "get" ? 0 : parseWhole(args[at + 3] as Uint8Array);
     if (value === undefined) return NOT_AN_INTEGER;
@@ -87,12 +90,13 @@ function operationsOf(args: readonly Uint8Array[]): Operation[] | Reply {
   return operations;
 }
 
+/** Returns the offset after the last byte of an operation's field. */
+const endOf = ({ offset, type }: Operation): number => Math.ceil((offset + type.bits) / 8);
+
 /** Returns the length that the string needs for all writes, or 0 if there are no writes. */
 function bytesWritten(operations: readonly Operation[]): number {
   let bytes = 0;
-  for (const { kind, offset, type } of operations) {
-    if (kind !== "get") bytes = Math.max(bytes, ((offset + type.bits - 1) >> 3) + 1);
-  }
+  for (const operation of operations) if (operation.kind !== "get") bytes = Math.max(bytes, endOf(operation));
   return bytes;
 }
 
@@ -131,6 +135,20 @@ function executeNarrow(bytes: Uint8Array, { kind, type, offset, overflow }: Oper
   return integer(kind === "set" ? before : after);
 }
 
+/** Executes each operation on a copy of the bytes of its field. Returns undefined if pages are not in memory. */
+function executeInPages(string: PagedString, operations: readonly Operation[]): Reply[] | undefined {
+  const items: Reply[] = [];
+  for (const operation of operations) {
+    const from = operation.offset >>> 3;
+    const bytes = string.read(from, endOf(operation));
+    // The remaining operations still run, so that all missing pages are fetched together.
+    if (bytes === undefined) continue;
+    const item = execute(bytes, { ...operation, offset: operation.offset & 7 });
+    if (operation.kind === "get" || string.write(from, bytes)) items.push(item);
+  }
+  return items.length === operations.length ? items : undefined;
+}
+
 function run(context: CommandContext, slot: Slot, args: readonly Uint8Array[]): Reply | typeof NOT_RESIDENT {
   const key = args[0] as Uint8Array;
   const row = context.get(slot, key, true);
@@ -138,8 +156,14 @@ function run(context: CommandContext, slot: Slot, args: readonly Uint8Array[]): 
   if (!isString(row)) return WRONG_TYPE;
   const operations = operationsOf(args);
   if (!Array.isArray(operations)) return operations as Reply;
-  const before = row === null ? EMPTY_BYTES : row.payload;
   const written = bytesWritten(operations);
+  if (written === 0 ? row?.kind === RowKind.pagedString : changesPages(context, row, written)) {
+    const string = openToChange(context, slot, key, row);
+    const items = executeInPages(string, operations);
+    if (items === undefined || (written > 0 && !saveChanges(context, slot, key, row, string))) return NOT_RESIDENT;
+    return { type: "array", items };
+  }
+  const before = row === null ? EMPTY_BYTES : row.payload;
   if (written === 0) return { type: "array", items: operations.map((one) => execute(before, one)) };
   const payload = toChange(context, row, Math.max(before.length, written));
   const items = operations.map((one) => execute(payload, one));
@@ -147,11 +171,11 @@ function run(context: CommandContext, slot: Slot, args: readonly Uint8Array[]): 
   return { type: "array", items };
 }
 
-function check(args: readonly Uint8Array[], readonly: boolean): Reply | undefined {
-  const operations = operationsOf(args);
+function check(args: readonly Uint8Array[], readonly: boolean, bytesMax: number): Reply | undefined {
+  const operations = operationsOf(args, bytesMax);
   if (!Array.isArray(operations)) return operations as Reply;
   const written = bytesWritten(operations);
-  return readonly && written > 0 ? ONLY_GET : growsTooLong(written);
+  return readonly && written > 0 ? ONLY_GET : growsTooLong(written, bytesMax);
 }
 
 /** Commands on integers of arbitrary width inside a string. */
@@ -163,7 +187,7 @@ export const bitfieldCommands: readonly CommandSpec[] = defineCommands("bitmap",
       "<WRAP | SAT | FAIL> ...]",
     summary: "Reads and changes integers of 1 to 64 bits inside a string.",
     since: "3.2.0",
-    complexity: "O(N) for a result of N bytes",
+    complexity: "O(N) for N operations",
     opcode: 30,
     level: 1,
     arity: -2,
@@ -172,7 +196,8 @@ export const bitfieldCommands: readonly CommandSpec[] = defineCommands("bitmap",
     keyUses: ["RW access update variable_flags"],
     replies: ["array"],
     cost: { growth: bytesSetBy },
-    check: (args) => check(args, false),
+    ...checksWithLimit((args, bytesMax) => check(args, false, bytesMax)),
+    isReplySelfContained: true,
     run,
   },
   {
@@ -189,7 +214,8 @@ export const bitfieldCommands: readonly CommandSpec[] = defineCommands("bitmap",
     keyUses: ["RO access"],
     replies: ["array"],
     cost: RETURNS_VIEW,
-    check: (args) => check(args, true),
+    ...checksWithLimit((args, bytesMax) => check(args, true, bytesMax)),
+    isReplySelfContained: true,
     run,
   },
 ]);

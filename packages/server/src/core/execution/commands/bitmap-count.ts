@@ -1,4 +1,6 @@
 import type { Slot } from "../../base/index.ts";
+import type { PagedString } from "../../storage/btree/index.ts";
+import { RowKind } from "../../storage/store/index.ts";
 import { parseBit } from "./bitmap.ts";
 import { defineCommands } from "./define.ts";
 import { err, NOT_AN_INTEGER, SYNTAX_ERROR } from "./errors.ts";
@@ -6,6 +8,7 @@ import { parseInt64 } from "./integer-text.ts";
 import { word } from "./keywords.ts";
 import { onesIn, onesInAll } from "./popcount.ts";
 import { integer } from "./replies.ts";
+import { openPaged, stringLength } from "./string-pages.ts";
 import { isInverted, rangeWithin } from "./string-range.ts";
 import { isString, WRONG_TYPE } from "./string-row.ts";
 import { type CommandContext, type CommandSpec, NOT_RESIDENT, ONE_KEY, type Reply, ZERO } from "./types.ts";
@@ -76,6 +79,41 @@ function wordsWithout(bit: 0 | 1, words: Int32Array): number {
   return count;
 }
 
+/** Works like `countOnes`. Returns undefined if pages are not in memory. */
+function countInPages(string: PagedString, from: number, to: number): number | undefined {
+  const extents = string.extents(from >>> 3, (to >>> 3) + 1);
+  if (extents === undefined) return undefined;
+  let ones = 0;
+  for (const { offset, bytes } of extents)
+    ones += countOnes(bytes, Math.max(0, from - offset * 8), Math.min(bytes.length * 8 - 1, to - offset * 8));
+  return ones;
+}
+
+/**
+ * Works like `findBit`. Returns undefined if pages are not in memory. It reads ranges of doubling size, so that both the
+ * pages that it reads in vain and its restarts are few.
+ */
+function findInPages(string: PagedString, bit: 0 | 1, from: number, to: number): number | undefined {
+  const end = (to >>> 3) + 1;
+  /** The first bit that has not been examined. */
+  let next = from;
+  for (let start = from >>> 3, size = string.pageBytes; start < end; start += size, size *= 2) {
+    const stop = Math.min(end, start + size);
+    const extents = string.extents(start, stop);
+    if (extents === undefined) return undefined;
+    for (const { offset, bytes } of extents) {
+      const first = offset * 8;
+      // The bits of a hole are zeros.
+      if (bit === 0 && first > next) return next;
+      const found = findBit(bytes, bit, Math.max(0, from - first), Math.min(bytes.length * 8 - 1, to - first));
+      if (found >= 0) return first + found;
+      next = first + bytes.length * 8;
+    }
+    if (bit === 0 && next < stop * 8) return next;
+  }
+  return -1;
+}
+
 interface Range {
   readonly first: bigint;
   readonly last: bigint;
@@ -99,9 +137,9 @@ function rangeOf(args: readonly Uint8Array[], at: number, first: "unit" | "end")
 }
 
 /** Converts a range to inclusive bit positions in the string. Returns undefined if the range is empty. */
-function bitsWithin(bytes: Uint8Array, range: Range): { from: number; to: number } | undefined {
+function bitsWithin(length: number, range: Range): { from: number; to: number } | undefined {
   const { unitBits } = range;
-  const within = rangeWithin((bytes.length * 8) / unitBits, range.first, range.last);
+  const within = rangeWithin((length * 8) / unitBits, range.first, range.last);
   return within && { from: within.from * unitBits, to: (within.to + 1) * unitBits - 1 };
 }
 
@@ -112,8 +150,12 @@ function count(context: CommandContext, slot: Slot, args: readonly Uint8Array[])
   const range = rangeOf(args, 1, "end");
   if ("type" in range) return range;
   if (row === null || isInverted(range.first, range.last)) return ZERO;
-  const bits = bitsWithin(row.payload, range);
+  const bits = bitsWithin(stringLength(row), range);
   if (bits === undefined) return ZERO;
+  if (row.kind === RowKind.pagedString) {
+    const ones = countInPages(openPaged(context, slot, args[0] as Uint8Array, row), bits.from, bits.to);
+    return ones === undefined ? NOT_RESIDENT : integer(ones);
+  }
   if (!context.charge((bits.to - bits.from) >> 3)) return NOT_RESIDENT;
   return integer(countOnes(row.payload, bits.from, bits.to));
 }
@@ -134,12 +176,15 @@ function find(context: CommandContext, slot: Slot, args: readonly Uint8Array[]):
   if ("type" in range) return range;
   // A missing key counts as an endless run of zeros.
   if (row === null) return bit === 1 ? NONE : ZERO;
-  const bits = bitsWithin(row.payload, range);
+  const bits = bitsWithin(stringLength(row), range);
   if (bits === undefined) return NONE;
-  if (!context.charge((bits.to - bits.from) >> 3)) return NOT_RESIDENT;
-  const found = findBit(row.payload, bit, bits.from, bits.to);
+  let found: number | undefined;
+  if (row.kind === RowKind.pagedString)
+    found = findInPages(openPaged(context, slot, args[0] as Uint8Array, row), bit, bits.from, bits.to);
+  else if (context.charge((bits.to - bits.from) >> 3)) found = findBit(row.payload, bit, bits.from, bits.to);
+  if (found === undefined) return NOT_RESIDENT;
   // The bits past the end of the string also count as zeros, unless the range has an explicit end.
-  if (found < 0 && bit === 0 && args.length < 4) return integer(row.payload.length * 8);
+  if (found < 0 && bit === 0 && args.length < 4) return integer(stringLength(row) * 8);
   return integer(found);
 }
 
@@ -169,6 +214,7 @@ export const bitmapCountCommands: readonly CommandSpec[] = defineCommands("bitma
     keyUses: ["RO access"],
     replies: ["integer"],
     check: checkCount,
+    isReplySelfContained: true,
     run: count,
   },
   {
@@ -185,6 +231,7 @@ export const bitmapCountCommands: readonly CommandSpec[] = defineCommands("bitma
     keyUses: ["RO access"],
     replies: ["integer"],
     check: checkFind,
+    isReplySelfContained: true,
     run: find,
   },
 ]);

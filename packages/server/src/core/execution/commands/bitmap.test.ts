@@ -1,6 +1,6 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { BITOP_BYTES_MAX, VALUE_BYTES_MAX } from "../../base/index.ts";
+import { BITOP_BYTES_MAX, LEVEL_2, STRING_BYTES_MAX, VALUE_BYTES_MAX } from "../../base/index.ts";
 import { fit, readField, writeField } from "./bitfield-value.ts";
 import { countOnes, findBit } from "./bitmap-count.ts";
 import { NOT_RESIDENT } from "./index.ts";
@@ -22,11 +22,11 @@ test("SETBIT and GETBIT: a string is padded with zeros, keeps its TTL, and is no
     ["setbit k 7 0", "1"],
     ["getbit k 17", "1"],
     ["getbit k 7", "0"],
-    ["getbit k 67108863", "0"],
+    ["getbit k 4294967295", "0"],
     ["getbit none 0", "0"],
     ["setbit zero 8 0", "0"],
     ["get zero", '"\0\0"'],
-    ["setbit k 67108864 1", "(error) ERR bit offset is not an integer or out of range"],
+    ["setbit k 4294967296 1", "(error) ERR bit offset is not an integer or out of range"],
     ["getbit k -1", "(error) ERR bit offset is not an integer or out of range"],
     ["setbit k 0 2", "(error) ERR bit is not an integer or out of range"],
   ]);
@@ -72,12 +72,13 @@ test("BITFIELD: several operations run atomically, each with its own reply", () 
       "bitfield n get u64 0",
       "(error) ERR Invalid bitfield type. Use something like i16 u8. Note that u64 is not supported but i64 is.",
     ],
-    ["bitfield n set u8 67108863 1", `(error) ERR string exceeds maximum allowed size (${VALUE_BYTES_MAX} bytes)`],
+    ["bitfield n set u8 4294967295 1", `(error) ERR string exceeds maximum allowed size (${STRING_BYTES_MAX} bytes)`],
   ]);
 });
 
-test("BITOP rejects sources so large that they would stall every replica", () => {
+test("below level 3, BITOP rejects sources so large that they would stall every replica", () => {
   const rows = new Rows();
+  rows.level = LEVEL_2;
   rows.run("set", "k", new Uint8Array(VALUE_BYTES_MAX));
   const keys = Array.from({ length: BITOP_BYTES_MAX / VALUE_BYTES_MAX + 1 }, () => "k");
   expect(rows.run("bitop", "or", "d", ...keys)).toMatchObject({

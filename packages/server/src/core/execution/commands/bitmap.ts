@@ -1,11 +1,14 @@
-import { BITOP_BYTES_MAX, EMPTY_BYTES, type Slot, VALUE_BYTES_MAX } from "../../base/index.ts";
+import { BITOP_BYTES_MAX, EMPTY_BYTES, LEVEL_3, type Slot, STRING_BYTES_MAX } from "../../base/index.ts";
+import type { Extent } from "../../storage/btree/index.ts";
+import { type Row, RowKind } from "../../storage/store/index.ts";
 import { RETURNS_VIEW } from "./costs.ts";
 import { defineCommands } from "./define.ts";
 import { err, SYNTAX_ERROR } from "./errors.ts";
 import { parseInt64, parseShortInteger } from "./integer-text.ts";
 import { word } from "./keywords.ts";
 import { integer } from "./replies.ts";
-import { isString, putChanged, putString, toChange, WRONG_TYPE } from "./string-row.ts";
+import { changesPages, extentsOf, openPaged, openToChange, saveChanges, stringLength } from "./string-pages.ts";
+import { checksWithLimit, isString, putChanged, putString, toChange, WRONG_TYPE } from "./string-row.ts";
 import { type CommandContext, type CommandSpec, NOT_RESIDENT, ONE, ONE_KEY, type Reply, ZERO } from "./types.ts";
 
 type Answer = Reply | typeof NOT_RESIDENT;
@@ -17,15 +20,20 @@ const SOURCES_TOO_LONG = err(`the sources of BITOP are more than ${BITOP_BYTES_M
 
 /**
  * Parses a bit offset that starts at index `begin` of the text. Bit 0 is the most significant bit of the first byte.
- * Returns undefined if the offset is invalid or beyond the maximum length of a string.
+ * Returns undefined if the offset is invalid or beyond a string of `bytesMax` bytes.
  */
-export function parseBitOffset(text: Uint8Array, unitBits = 1, begin = 0): number | undefined {
+export function parseBitOffset(
+  text: Uint8Array,
+  bytesMax: number = STRING_BYTES_MAX,
+  unitBits = 1,
+  begin = 0,
+): number | undefined {
   // A number with more than 15 digits is out of range anyway.
   const bit = parseShortInteger(text, begin) * unitBits;
-  return bit >= 0 && bit < VALUE_BYTES_MAX * 8 ? bit : undefined;
+  return bit >= 0 && bit < bytesMax * 8 ? bit : undefined;
 }
 
-const bitAt = (bytes: Uint8Array, offset: number): number => ((bytes[offset >> 3] ?? 0) >> (7 - (offset & 7))) & 1;
+const bitAt = (bytes: Uint8Array, offset: number): number => ((bytes[offset >>> 3] ?? 0) >> (7 - (offset & 7))) & 1;
 
 /** Returns undefined unless the text is 0 or 1. */
 export function parseBit(text: Uint8Array): 0 | 1 | undefined {
@@ -41,17 +49,54 @@ function setBit(context: CommandContext, slot: Slot, args: readonly Uint8Array[]
   const offset = parseBitOffset(args[1] as Uint8Array);
   if (offset === undefined) return BIT_OFFSET_OUT_OF_RANGE;
   const bit = parseBit(args[2] as Uint8Array);
+  const at = offset >>> 3;
+  if (changesPages(context, row, at + 1)) return setBitInPage(context, slot, key, row, offset, bit === 1);
   const before = row === null ? EMPTY_BYTES : row.payload;
   const was = bitAt(before, offset);
-  const at = offset >> 3;
   // An unchanged string need not be copied.
   if (bit !== was || at >= before.length) {
     const payload = toChange(context, row, Math.max(before.length, at + 1));
-    const mask = 0x80 >> (offset & 7);
-    payload[at] = bit === 1 ? (payload[at] as number) | mask : (payload[at] as number) & ~mask;
+    payload[at] = withBit(payload[at] as number, offset, bit === 1);
     putChanged(context, slot, key, row, payload);
   }
   return was === 1 ? ONE : ZERO;
+}
+
+const withBit = (byte: number, offset: number, isSet: boolean): number =>
+  isSet ? byte | (0x80 >> (offset & 7)) : byte & ~(0x80 >> (offset & 7));
+
+function setBitInPage(
+  context: CommandContext,
+  slot: Slot,
+  key: Uint8Array,
+  row: Row | null,
+  offset: number,
+  isSet: boolean,
+): Answer {
+  const at = offset >>> 3;
+  const string = openToChange(context, slot, key, row);
+  const byte = string.read(at, at + 1);
+  if (byte === undefined) return NOT_RESIDENT;
+  const wasSet = bitAt(byte, offset & 7) === 1;
+  if (isSet !== wasSet || at >= string.length) {
+    byte[0] = withBit(byte[0] as number, offset, isSet);
+    if (!string.write(at, byte) || !saveChanges(context, slot, key, row, string)) return NOT_RESIDENT;
+  }
+  return wasSet ? ONE : ZERO;
+}
+
+function getBit(context: CommandContext, slot: Slot, args: readonly Uint8Array[]): Answer {
+  const key = args[0] as Uint8Array;
+  const row = context.get(slot, key);
+  if (row === undefined) return NOT_RESIDENT;
+  if (!isString(row)) return WRONG_TYPE;
+  const offset = parseBitOffset(args[1] as Uint8Array);
+  if (offset === undefined) return BIT_OFFSET_OUT_OF_RANGE;
+  if (row === null) return ZERO;
+  if (row.kind === RowKind.string) return bitAt(row.payload, offset) === 1 ? ONE : ZERO;
+  const byte = openPaged(context, slot, key, row).read(offset >>> 3, (offset >>> 3) + 1);
+  if (byte === undefined) return NOT_RESIDENT;
+  return bitAt(byte, offset & 7) === 1 ? ONE : ZERO;
 }
 
 /** A BITOP operation. `words` processes 32 bits at a time, unrolled four times, and `byte` processes the remainder. */
@@ -104,7 +149,7 @@ const OPERATIONS: Readonly<Record<string, Operation>> = {
 };
 const { and: AND, not: NOT } = OPERATIONS;
 
-/** Combines `source`, padded with zeros, into `into`. `into` must have a buffer of its own and be at least as long. */
+/** Combines `source` into the start of `into`, which must be aligned to 4 bytes and at least as long. */
 function apply(operation: Operation, into: Uint8Array, source: Uint8Array): void {
   const words = (source.length >> 4) * 4;
   const aligned = source.byteOffset % 4 === 0 ? source : source.slice();
@@ -115,7 +160,17 @@ function apply(operation: Operation, into: Uint8Array, source: Uint8Array): void
   for (let at = words * 4; at < source.length; at += 1) {
     into[at] = operation.byte(into[at] as number, source[at] as number);
   }
-  if (operation === AND) into.fill(0, source.length);
+}
+
+/** Combines a string, padded with zeros, into `into`. */
+function applyExtents(operation: Operation, into: Uint8Array, extents: readonly Extent[]): void {
+  let end = 0;
+  for (const { offset, bytes } of extents) {
+    if (operation === AND) into.fill(0, end, offset);
+    apply(operation, into.subarray(offset), bytes);
+    end = offset + bytes.length;
+  }
+  if (operation === AND) into.fill(0, end);
 }
 
 const operationOf = (name: Uint8Array): Operation | undefined =>
@@ -132,7 +187,7 @@ function combine(context: CommandContext, slot: Slot, args: readonly Uint8Array[
   if (operation === undefined) return SYNTAX_ERROR;
   const key = args[1] as Uint8Array;
   let resident = context.head(slot, key) !== undefined;
-  const sources: Uint8Array[] = [];
+  const rows: (Row | null)[] = [];
   let sum = 0;
   let longest = 0;
   for (let i = 2; i < args.length; i += 1) {
@@ -141,33 +196,34 @@ function combine(context: CommandContext, slot: Slot, args: readonly Uint8Array[
     // After a missing row, only collect further misses: that row might have decided which error is returned.
     if (row === undefined || !resident) continue;
     if (!isString(row)) return WRONG_TYPE;
-    const source = row === null ? EMPTY_BYTES : row.payload;
-    sources.push(source);
-    sum += source.length;
-    if (sum > BITOP_BYTES_MAX) return SOURCES_TOO_LONG;
-    longest = Math.max(longest, source.length);
+    rows.push(row);
+    sum += stringLength(row);
+    if (sum > BITOP_BYTES_MAX && context.level < LEVEL_3) return SOURCES_TOO_LONG;
+    longest = Math.max(longest, stringLength(row));
   }
   if (!resident || !context.charge(sum)) return NOT_RESIDENT;
+  const sources = rows.map((row, at) => extentsOf(context, slot, args[at + 2] as Uint8Array, row));
+  if (!sources.every((source) => source !== undefined)) return NOT_RESIDENT;
   if (longest === 0) {
     context.delete(slot, key);
     return ZERO;
   }
   const payload = new Uint8Array(longest);
-  payload.set(sources[0] as Uint8Array);
+  for (const { offset, bytes } of sources[0] as Extent[]) payload.set(bytes, offset);
   if (operation === NOT) apply(operation, payload, payload);
-  for (let i = 1; i < sources.length; i += 1) apply(operation, payload, sources[i] as Uint8Array);
+  for (let i = 1; i < sources.length; i += 1) applyExtents(operation, payload, sources[i] as Extent[]);
   putString(context, slot, key, payload, 0);
   return integer(longest);
 }
 
-/** Commands on the bits of a string. Each write creates a new string, so its cost is proportional to the length. */
+/** Commands on the bits of a string. */
 export const bitmapCommands: readonly CommandSpec[] = defineCommands("bitmap", [
   {
     name: "setbit",
     syntax: "SETBIT key offset value",
     summary: "Sets or clears one bit, padding the string with zero bytes if needed, and returns the previous bit.",
     since: "2.2.0",
-    complexity: "O(N) for a result of N bytes",
+    complexity: "O(1)",
     opcode: 25,
     level: 1,
     arity: 4,
@@ -175,11 +231,12 @@ export const bitmapCommands: readonly CommandSpec[] = defineCommands("bitmap", [
     keys: ONE_KEY,
     keyUses: ["RW access update"],
     replies: ["integer"],
-    cost: { growth: (args) => (parseBitOffset(args[1] as Uint8Array) ?? 0) >> 3 },
-    check(args) {
-      if (parseBitOffset(args[1] as Uint8Array) === undefined) return BIT_OFFSET_OUT_OF_RANGE;
+    cost: { growth: (args) => (parseBitOffset(args[1] as Uint8Array) ?? 0) >>> 3 },
+    ...checksWithLimit((args, bytesMax) => {
+      if (parseBitOffset(args[1] as Uint8Array, bytesMax) === undefined) return BIT_OFFSET_OUT_OF_RANGE;
       return parseBit(args[2] as Uint8Array) === undefined ? NOT_A_BIT : undefined;
-    },
+    }),
+    isReplySelfContained: true,
     run: setBit,
   },
   {
@@ -196,15 +253,11 @@ export const bitmapCommands: readonly CommandSpec[] = defineCommands("bitmap", [
     keyUses: ["RO access"],
     replies: ["integer"],
     cost: RETURNS_VIEW,
-    check: (args) => (parseBitOffset(args[1] as Uint8Array) === undefined ? BIT_OFFSET_OUT_OF_RANGE : undefined),
-    run(context, slot, args) {
-      const row = context.get(slot, args[0] as Uint8Array);
-      if (row === undefined) return NOT_RESIDENT;
-      if (!isString(row)) return WRONG_TYPE;
-      const offset = parseBitOffset(args[1] as Uint8Array);
-      if (offset === undefined) return BIT_OFFSET_OUT_OF_RANGE;
-      return row !== null && bitAt(row.payload, offset) === 1 ? ONE : ZERO;
-    },
+    ...checksWithLimit((args, bytesMax) =>
+      parseBitOffset(args[1] as Uint8Array, bytesMax) === undefined ? BIT_OFFSET_OUT_OF_RANGE : undefined,
+    ),
+    isReplySelfContained: true,
+    run: getBit,
   },
   {
     name: "bitop",

@@ -1,5 +1,13 @@
 import { expect, test } from "vitest";
-import { LCS_CELL_WORK_BYTES, latin1, latin1Bytes, VALUE_BYTES_MAX } from "../../base/index.ts";
+import {
+  LCS_CELL_WORK_BYTES,
+  LEVEL_2,
+  LEVEL_3,
+  latin1,
+  latin1Bytes,
+  PAGING,
+  VALUE_BYTES_MAX,
+} from "../../base/index.ts";
 import {
   type CommandSpec,
   commandByName,
@@ -34,12 +42,20 @@ test.each([
   ["append k x", 0],
 ])("%s can add %i bytes beyond its arguments", (line, bytes) => {
   const { spec, args } = parse(line);
-  expect(growthOf(spec, args)).toBe(bytes);
+  expect(growthOf(spec, args, LEVEL_3)).toBe(bytes);
+});
+
+test("from level 3 on, a write at a large offset adds one page", () => {
+  const command = parse("setbit k 8000000 1");
+  expect(growthOf(command.spec, command.args, LEVEL_2)).toBe(1_000_000);
+  expect(growthOf(command.spec, command.args, LEVEL_3)).toBe(PAGING.stringPageBytes);
+  expect(costsIn([command, command], LEVEL_2).work).toBeGreaterThan(2_000_000);
+  expect(costsIn([command, command], LEVEL_3).work).toBeLessThan(30_000);
 });
 
 test("the estimate of a transaction counts the values that its commands scan, but not those that they only return", () => {
   const work = (length: number, ...lines: string[]): number => {
-    const costs = costsIn(lines.map(parse));
+    const costs = costsIn(lines.map(parse), LEVEL_3);
     return workAtMost(costs, new Array<number>(costs.values.length).fill(length));
   };
   const views = ["get k", "getrange k 0 5", "mget a b"];

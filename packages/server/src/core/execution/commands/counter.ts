@@ -1,9 +1,11 @@
 import { latin1Bytes, type Slot } from "../../base/index.ts";
-import { addDecimals, decimalText, parseDecimal, rangeAt, ZERO } from "./decimal.ts";
+import { type Row, RowKind } from "../../storage/store/index.ts";
+import { addDecimals, decimalText, parseDecimal, rangeAt, TEXT_BYTES_MAX, ZERO } from "./decimal.ts";
 import { defineCommands } from "./define.ts";
 import { err, NOT_AN_INTEGER } from "./errors.ts";
 import { exact, INT64_MIN, isInt64, parseInt64, parseShortInteger, parseWhole } from "./integer-text.ts";
 import { bulk } from "./replies.ts";
+import { readRange, stringLength } from "./string-pages.ts";
 import { isString, putString, WRONG_TYPE } from "./string-row.ts";
 import { type CommandContext, type CommandSpec, NOT_RESIDENT, ONE_KEY, type Reply } from "./types.ts";
 
@@ -14,21 +16,36 @@ const DECREMENT_WOULD_OVERFLOW = err("decrement would overflow");
 const NOT_A_FLOAT = err("value is not a valid float");
 const NOT_FINITE = err("increment would produce NaN or Infinity");
 
+/** Returns enough of a string to parse it as a number, or undefined if pages are not in memory. */
+function numberText(
+  context: CommandContext,
+  slot: Slot,
+  key: Uint8Array,
+  row: Row | null,
+): Uint8Array | null | undefined {
+  if (row === null) return null;
+  if (row.kind === RowKind.string) return row.payload;
+  // One byte more than the longest number shows that the string is not a number.
+  return readRange(context, slot, key, row, 0, Math.min(stringLength(row), TEXT_BYTES_MAX + 1));
+}
+
 /** Adds to a counter and keeps its TTL. A missing key counts as 0. */
 function add(context: CommandContext, slot: Slot, keyBytes: Uint8Array, by: number | bigint): Answer {
   const key = keyBytes;
   const row = context.get(slot, key);
   if (row === undefined) return NOT_RESIDENT;
   if (!isString(row)) return WRONG_TYPE;
+  const text = numberText(context, slot, key, row);
+  if (text === undefined) return NOT_RESIDENT;
   const expiresAtMs = row === null ? 0 : row.expiresAtMs;
-  const before = row === null ? 0 : parseShortInteger(row.payload);
+  const before = text === null ? 0 : parseShortInteger(text);
   if (typeof by === "number" && !Number.isNaN(before)) {
     // Both operands have at most 15 digits, so their sum is exact.
     const sum = before + by;
     putString(context, slot, key, latin1Bytes(String(sum)), expiresAtMs);
     return { type: "integer", value: sum };
   }
-  const large = row === null ? 0n : parseInt64(row.payload);
+  const large = text === null ? 0n : parseInt64(text);
   if (large === undefined) return NOT_AN_INTEGER;
   const sum = large + BigInt(by);
   if (!isInt64(sum)) return WOULD_OVERFLOW;
@@ -41,8 +58,10 @@ function addFloat(context: CommandContext, slot: Slot, args: readonly Uint8Array
   const row = context.get(slot, key);
   if (row === undefined) return NOT_RESIDENT;
   if (!isString(row)) return WRONG_TYPE;
+  const text = numberText(context, slot, key, row);
+  if (text === undefined) return NOT_RESIDENT;
   const range = rangeAt(context.level);
-  const before = row === null ? ZERO : parseDecimal(row.payload, range);
+  const before = text === null ? ZERO : parseDecimal(text, range);
   const by = parseDecimal(args[1] as Uint8Array, range);
   if (before === undefined || by === undefined) return NOT_A_FLOAT;
   if (before === "infinite" || by === "infinite") return NOT_FINITE;

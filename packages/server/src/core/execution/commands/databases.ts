@@ -5,6 +5,7 @@ import { defineCommands } from "./define.ts";
 import { err, NOT_AN_INTEGER } from "./errors.ts";
 import { parseInt64 } from "./integer-text.ts";
 import { slotFor } from "./slots.ts";
+import { pagedIfLarge } from "./string-pages.ts";
 import { type CommandSpec, NOT_RESIDENT, ONE, ONE_KEY, type Reply, ZERO } from "./types.ts";
 
 /** From this format level on, databases other than 0 exist. */
@@ -49,7 +50,11 @@ export const databaseCommands: readonly CommandSpec[] = defineCommands("generic"
       // A collection's pages are stored under its database, so they have to be copied.
       const moved = copyValue(context, slotFor(slot, key), row, slotFor(to, key));
       if (moved === undefined) return NOT_RESIDENT;
-      context.put(to, key, newRow(moved.kind, moved.expiresAtMs, context.version, moved.payload));
+      context.put(
+        to,
+        key,
+        pagedIfLarge(context, to, key, newRow(moved.kind, moved.expiresAtMs, context.version, moved.payload)),
+      );
       context.delete(slot, key);
       return ONE;
     },

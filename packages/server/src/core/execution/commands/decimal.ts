@@ -11,7 +11,7 @@ export interface Decimal {
 }
 
 /** Bounds the cost of one command. Redis accepts ten times as much. */
-const TEXT_BYTES_MAX = 512;
+export const TEXT_BYTES_MAX = 512;
 /** The numbers whose magnitude is less than `below`. They have at most `digits` digits before the decimal point. */
 interface DecimalRange {
   readonly digits: number;

@@ -28,6 +28,7 @@ export type ShardCommand = ClientCommand &
     | "blocks"
     | "check"
     | "checkFromLevel3"
+    | "checkBelowLevel3"
     | "cost"
     | "isReplySelfContained"
   > & {
@@ -140,6 +141,7 @@ function createSpec(fields: Mandatory<"name" | "family" | "arity" | "flags"> & P
     waits: fields.waits,
     check: fields.check,
     checkFromLevel3: fields.checkFromLevel3,
+    checkBelowLevel3: fields.checkBelowLevel3,
     run: fields.run,
     isReplySelfContained: fields.isReplySelfContained,
     isOnCollection: fields.isOnCollection,

@@ -6,6 +6,7 @@ import { err, NOT_AN_INTEGER, quoted } from "./errors.ts";
 import { EX, EXAT, type ExpireForm, expireMoment, invalidExpireTime, PX, PXAT } from "./expire-time.ts";
 import { parseInt64 } from "./integer-text.ts";
 import { word } from "./keywords.ts";
+import { pagedIfLarge } from "./string-pages.ts";
 import { NONDETERMINISTIC_OUTPUT } from "./tips.ts";
 import {
   type CommandContext,
@@ -74,7 +75,8 @@ function expire(
   if (momentMs === undefined) return invalidExpireTime(name);
   if (row === null || !holds(conditions, row.expiresAtMs, momentMs)) return ZERO;
   if (momentMs <= context.nowMs) context.delete(slot, key);
-  else context.put(slot, key, newRow(row.kind, momentMs, context.version, row.payload));
+  else
+    context.put(slot, key, pagedIfLarge(context, slot, key, newRow(row.kind, momentMs, context.version, row.payload)));
   return ONE;
 }
 
@@ -249,7 +251,7 @@ export const expiryCommands: readonly CommandSpec[] = defineCommands("generic", 
       const row = context.get(slot, key);
       if (row === undefined) return NOT_RESIDENT;
       if (row === null || row.expiresAtMs === 0) return ZERO;
-      context.put(slot, key, newRow(row.kind, 0, context.version, row.payload));
+      context.put(slot, key, pagedIfLarge(context, slot, key, newRow(row.kind, 0, context.version, row.payload)));
       return ONE;
     },
   },

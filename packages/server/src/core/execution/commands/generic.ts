@@ -9,6 +9,7 @@ import { err, NOT_AN_INTEGER, SYNTAX_ERROR } from "./errors.ts";
 import { word } from "./keywords.ts";
 import { integer } from "./replies.ts";
 import { slotFor } from "./slots.ts";
+import { pagedIfLarge } from "./string-pages.ts";
 import { MULTI_SHARD, SUM } from "./tips.ts";
 import {
   ALL_KEYS,
@@ -28,6 +29,7 @@ const NONE: Reply = { type: "simple", text: "none" };
 /** The replies of TYPE. */
 const TYPE_NAMES: Readonly<Record<RowKind, string>> = {
   [RowKind.string]: "string",
+  [RowKind.pagedString]: "string",
   [RowKind.hash]: "hash",
   [RowKind.sortedSet]: "zset",
   [RowKind.list]: "list",
@@ -87,7 +89,11 @@ function rename(
     const moved = before === after ? moveValue(context, before, from, row) : copyValue(context, before, row, after);
     if (moved === undefined) return NOT_RESIDENT;
     context.change([
-      { slot, key: to, row: newRow(moved.kind, moved.expiresAtMs, context.version, moved.payload) },
+      {
+        slot,
+        key: to,
+        row: pagedIfLarge(context, slot, to, newRow(moved.kind, moved.expiresAtMs, context.version, moved.payload)),
+      },
       { slot, key: from, row: null },
     ]);
   }
@@ -276,7 +282,11 @@ export const genericCommands: readonly CommandSpec[] = defineCommands("generic",
       if (row === null || (target !== null && !options.replaces)) return ZERO;
       const copy = copyValue(context, slotFor(slot, from), row, slotFor(at, to));
       if (copy === undefined) return NOT_RESIDENT;
-      context.put(at, to, newRow(copy.kind, copy.expiresAtMs, context.version, copy.payload));
+      context.put(
+        at,
+        to,
+        pagedIfLarge(context, at, to, newRow(copy.kind, copy.expiresAtMs, context.version, copy.payload)),
+      );
       return ONE;
     },
   },

@@ -9,6 +9,7 @@ import { err, NOT_AN_INTEGER, SYNTAX_ERROR } from "./errors.ts";
 import { parseInt64 } from "./integer-text.ts";
 import { word } from "./keywords.ts";
 import { integer } from "./replies.ts";
+import { openPaged } from "./string-pages.ts";
 import { ALL_SHARDS, ALL_SUCCEEDED, NONDETERMINISTIC_OUTPUT, SPECIAL_REPLY } from "./tips.ts";
 import { type CommandContext, type CommandSpec, NIL, NOT_RESIDENT, ONE, type Reply, SUBCOMMAND_KEY } from "./types.ts";
 
@@ -30,6 +31,7 @@ function frequencyOf(uses: number | undefined): Reply {
 
 function encodingOf(context: CommandContext, slot: Slot, key: Uint8Array, row: Row): Reply {
   const { kind, payload } = row;
+  if (kind === RowKind.pagedString) return bulk("raw");
   if (kind !== RowKind.string) return bulk(valueEncoding(context, slot, key, row));
   if (parseInt64(payload) !== undefined) return bulk("int");
   return bulk(payload.length <= EMBEDDED_BYTES_MAX ? "embstr" : "raw");
@@ -72,6 +74,11 @@ function bytesOf(context: CommandContext, slot: Slot, args: readonly Uint8Array[
   if (head.kind === RowKind.string) return integer(bytes);
   const row = context.get(slot, key);
   if (row === undefined || row === null) return NOT_RESIDENT;
+  if (row.kind === RowKind.pagedString) {
+    const string = openPaged(context, slot, key, row);
+    const pages = string.countPages();
+    return pages === undefined ? NOT_RESIDENT : integer(bytes + pages * (string.pageBytes + ROW_OVERHEAD_BYTES));
+  }
   return integer(bytes + pagesBytes(context, slot, key, row, samplesOf(args), ROW_OVERHEAD_BYTES));
 }
 

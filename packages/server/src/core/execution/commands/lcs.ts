@@ -5,6 +5,7 @@ import { err, NOT_AN_INTEGER, SYNTAX_ERROR } from "./errors.ts";
 import { parseInt64 } from "./integer-text.ts";
 import { word } from "./keywords.ts";
 import { bulk, integer } from "./replies.ts";
+import { readString, stringLength } from "./string-pages.ts";
 import { isString } from "./string-row.ts";
 import { type CommandContext, type CommandSpec, NOT_RESIDENT, type Reply, TWO_KEYS } from "./types.ts";
 
@@ -80,10 +81,11 @@ function run(context: CommandContext, slot: Slot, args: readonly Uint8Array[]): 
   if (!isString(leftRow) || !isString(rightRow)) return NO_STRINGS;
   const options = optionsOf(args);
   if ("type" in options) return options;
-  const left = leftRow === null ? EMPTY_BYTES : leftRow.payload;
-  const right = rightRow === null ? EMPTY_BYTES : rightRow.payload;
-  const cells = cellsOf(left.length, right.length);
+  const cells = cellsOf(stringLength(leftRow), stringLength(rightRow));
   if (isTooLarge(cells)) return TABLE_TOO_LARGE;
+  const left = leftRow === null ? EMPTY_BYTES : readString(context, slot, args[0] as Uint8Array, leftRow);
+  const right = rightRow === null ? EMPTY_BYTES : readString(context, slot, args[1] as Uint8Array, rightRow);
+  if (left === undefined || right === undefined) return NOT_RESIDENT;
   if (!context.charge(cells * LCS_CELL_WORK_BYTES)) return NOT_RESIDENT;
   const common = new CommonSubsequence(left, right, !options.len);
   const { length } = common;

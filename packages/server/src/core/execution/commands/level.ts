@@ -1,4 +1,4 @@
-import { databaseOf, isInAnySlots, type Level, type Slot } from "../../base/index.ts";
+import { databaseOf, isInAnySlots, LEVEL_3, type Level, type Slot } from "../../base/index.ts";
 import { LEVEL_OF_DATABASES } from "./databases.ts";
 import type { CommandSpec } from "./types.ts";
 
@@ -17,5 +17,5 @@ export function levelOf(spec: CommandSpec, slot: Slot, args: readonly Uint8Array
   return level;
 }
 
-const levelAlone = ({ level, levelWith }: CommandSpec, args: readonly Uint8Array[]): Level =>
-  levelWith?.(args) ?? level;
+const levelAlone = ({ level, levelWith, checkBelowLevel3 }: CommandSpec, args: readonly Uint8Array[]): Level =>
+  checkBelowLevel3?.(args) === undefined ? (levelWith?.(args) ?? level) : LEVEL_3;

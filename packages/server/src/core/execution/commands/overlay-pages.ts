@@ -1,4 +1,4 @@
-import { LEVEL_3, type Slot } from "../../base/index.ts";
+import { LEVEL_3, type Paging, type Slot } from "../../base/index.ts";
 import { exclusiveIdOf, idOf, type PageEdit, type UnlinkedPage } from "../../storage/btree/index.ts";
 import { RowKind } from "../../storage/store/index.ts";
 import { slotFor } from "./slots.ts";
@@ -26,6 +26,14 @@ export class OverlayPages implements CollectionPages {
   constructor(under: Pick<CommandContext, "pages" | "chargeBuffered" | "level">) {
     this.#under = under;
     this.#isBySlot = under.level >= LEVEL_3;
+  }
+
+  get paging(): Paging {
+    return this.#under.pages.paging;
+  }
+
+  charge(bytes: number): boolean {
+    return this.#under.pages.charge(bytes);
   }
 
   get seeds(): readonly [number, number] {

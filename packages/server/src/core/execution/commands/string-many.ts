@@ -2,7 +2,8 @@ import { REPLY_BYTES_MAX, type Slot } from "../../base/index.ts";
 import { READS_NO_VALUE, RETURNS_VIEW } from "./costs.ts";
 import { defineCommands } from "./define.ts";
 import { err, wrongArity } from "./errors.ts";
-import { bulkOf, isString, putString, valueTooLong } from "./string-row.ts";
+import { stringLength } from "./string-pages.ts";
+import { bulkOf, checksWithLimit, isString, putString, valueTooLong } from "./string-row.ts";
 import { ALL_SUCCEEDED, MULTI_SHARD } from "./tips.ts";
 import {
   ALL_KEYS,
@@ -20,19 +21,23 @@ const REPLY_TOO_LONG = err(`values are more than ${REPLY_BYTES_MAX} bytes togeth
 
 function getAll(context: CommandContext, slot: Slot, keys: readonly Uint8Array[]): Reply | typeof NOT_RESIDENT {
   const items: Reply[] = [];
+  let hasPages = true;
   let bytes = 0;
   let resident = true;
   for (let i = 0; i < keys.length; i += 1) {
-    const row = context.get(slot, keys[i] as Uint8Array);
+    const key = keys[i] as Uint8Array;
+    const row = context.get(slot, key);
     if (row === undefined) {
       resident = false;
       continue;
     }
-    bytes += row === null ? 0 : row.payload.length;
-    if (bytes > REPLY_BYTES_MAX) return REPLY_TOO_LONG;
-    items.push(isString(row) ? bulkOf(row) : NIL);
+    bytes += row === null || isString(row) ? stringLength(row) : row.payload.length;
+    if (bytes > REPLY_BYTES_MAX) return hasPages ? REPLY_TOO_LONG : NOT_RESIDENT;
+    const item = isString(row) ? bulkOf(context, slot, key, row) : NIL;
+    if (item === NOT_RESIDENT) hasPages = false;
+    else items.push(item);
   }
-  return resident ? { type: "array", items } : NOT_RESIDENT;
+  return resident && hasPages ? { type: "array", items } : NOT_RESIDENT;
 }
 
 /**
@@ -56,10 +61,10 @@ function putAll(context: CommandContext, slot: Slot, args: readonly Uint8Array[]
 }
 
 /** Checks that every key has a value, and that no value is too long. */
-function checkPairs(name: string, args: readonly Uint8Array[]): Reply | undefined {
+function checkPairs(name: string, args: readonly Uint8Array[], bytesMax: number): Reply | undefined {
   if (args.length % 2 !== 0) return wrongArity(name);
   for (let i = 1; i < args.length; i += 2) {
-    const refusal = valueTooLong(args[i] as Uint8Array);
+    const refusal = valueTooLong(args[i] as Uint8Array, bytesMax);
     if (refusal !== undefined) return refusal;
   }
   return undefined;
@@ -99,7 +104,7 @@ export const stringManyCommands: readonly CommandSpec[] = defineCommands("string
     replies: ["simple"],
     cost: READS_NO_VALUE,
     tips: [MULTI_SHARD, ALL_SUCCEEDED],
-    check: (args) => checkPairs("mset", args),
+    ...checksWithLimit((args, bytesMax) => checkPairs("mset", args, bytesMax)),
     run(context, slot, args) {
       if (existing(context, slot, args) === undefined) return NOT_RESIDENT;
       putAll(context, slot, args);
@@ -120,7 +125,7 @@ export const stringManyCommands: readonly CommandSpec[] = defineCommands("string
     keyUses: ["OW insert"],
     replies: ["integer"],
     cost: READS_NO_VALUE,
-    check: (args) => checkPairs("msetnx", args),
+    ...checksWithLimit((args, bytesMax) => checkPairs("msetnx", args, bytesMax)),
     run(context, slot, args) {
       const found = existing(context, slot, args);
       if (found === undefined) return NOT_RESIDENT;

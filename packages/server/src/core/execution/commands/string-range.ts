@@ -1,10 +1,22 @@
 import { appended, EMPTY_BYTES, type Slot } from "../../base/index.ts";
+import { RowKind } from "../../storage/store/index.ts";
 import { READS_NO_VALUE, RETURNS_VIEW } from "./costs.ts";
 import { defineCommands } from "./define.ts";
 import { err, NOT_AN_INTEGER } from "./errors.ts";
 import { parseInt64 } from "./integer-text.ts";
 import { bulk, integer } from "./replies.ts";
-import { growsTooLong, isString, putChanged, putString, toChange, valueTooLong, WRONG_TYPE } from "./string-row.ts";
+import { changesPages, readRange, stringLength, writeRange } from "./string-pages.ts";
+import {
+  CHECK_VALUE,
+  checksWithLimit,
+  growsTooLong,
+  isString,
+  putChanged,
+  putString,
+  stringBytesMaxAt,
+  toChange,
+  WRONG_TYPE,
+} from "./string-row.ts";
 import { type CommandContext, type CommandSpec, NOT_RESIDENT, ONE_KEY, type Reply, ZERO } from "./types.ts";
 
 type Answer = Reply | typeof NOT_RESIDENT;
@@ -39,8 +51,10 @@ function getRange(context: CommandContext, slot: Slot, args: readonly Uint8Array
   const last = parseInt64(args[2] as Uint8Array);
   if (first === undefined || last === undefined) return NOT_AN_INTEGER;
   if (row === null || isInverted(first, last)) return EMPTY;
-  const range = rangeWithin(row.payload.length, first, last);
-  return range === undefined ? EMPTY : bulk(row.payload.subarray(range.from, range.to + 1));
+  const range = rangeWithin(stringLength(row), first, last);
+  if (range === undefined) return EMPTY;
+  const bytes = readRange(context, slot, args[0] as Uint8Array, row, range.from, range.to + 1);
+  return bytes === undefined ? NOT_RESIDENT : bulk(bytes);
 }
 
 function setRange(context: CommandContext, slot: Slot, args: readonly Uint8Array[]): Answer {
@@ -48,35 +62,64 @@ function setRange(context: CommandContext, slot: Slot, args: readonly Uint8Array
   const row = context.get(slot, key, true);
   if (row === undefined) return NOT_RESIDENT;
   if (!isString(row)) return WRONG_TYPE;
-  const length = row === null ? 0 : row.payload.length;
+  const length = stringLength(row);
   const offset = Number(parseInt64(args[1] as Uint8Array));
   const part = args[2] as Uint8Array;
   if (part.length === 0) return integer(length);
-  const payload = toChange(context, row, Math.max(length, offset + part.length));
+  const after = Math.max(length, offset + part.length);
+  if (changesPages(context, row, after))
+    return writeRange(context, slot, key, row, offset, part) ? integer(after) : NOT_RESIDENT;
+  const payload = toChange(context, row, after);
   payload.set(part, offset);
   putChanged(context, slot, key, row, payload);
-  return integer(payload.length);
+  return integer(after);
 }
 
-function checkSetRange(args: readonly Uint8Array[]): Reply | undefined {
+function append(context: CommandContext, slot: Slot, args: readonly Uint8Array[]): Answer {
+  const key = args[0] as Uint8Array;
+  const row = context.get(slot, key, true);
+  if (row === undefined) return NOT_RESIDENT;
+  if (!isString(row)) return WRONG_TYPE;
+  const part = args[1] as Uint8Array;
+  const length = stringLength(row);
+  const after = length + part.length;
+  const refusal = growsTooLong(after, stringBytesMaxAt(context.level));
+  if (refusal !== undefined) return refusal;
+  if (row === null) putString(context, slot, key, part, 0);
+  else if (!changesPages(context, row, after))
+    putString(context, slot, key, appended(row.payload, part), row.expiresAtMs);
+  else if (!writeRange(context, slot, key, row, length, part)) return NOT_RESIDENT;
+  return integer(after);
+}
+
+function strlen(context: CommandContext, slot: Slot, args: readonly Uint8Array[]): Answer {
+  const key = args[0] as Uint8Array;
+  const head = context.head(slot, key);
+  if (head === undefined) return NOT_RESIDENT;
+  if (head === null) return ZERO;
+  if (head.kind === RowKind.string) return integer(head.payload.length);
+  if (!isString(head)) return WRONG_TYPE;
+  const row = context.get(slot, key);
+  return row === undefined ? NOT_RESIDENT : integer(stringLength(row));
+}
+
+function checkSetRange(args: readonly Uint8Array[], bytesMax: number): Reply | undefined {
   const offset = parseInt64(args[1] as Uint8Array);
   if (offset === undefined) return NOT_AN_INTEGER;
   if (offset < 0n) return OFFSET_OUT_OF_RANGE;
   const { length } = args[2] as Uint8Array;
   // Writing nothing is valid at any offset.
-  return length === 0 ? undefined : growsTooLong(Number(offset) + length);
+  return length === 0 ? undefined : growsTooLong(Number(offset) + length, bytesMax);
 }
 
-/**
- * Commands on parts of a string. Rows are immutable, so each write creates a new one. Only APPEND can avoid the copy.
- */
+/** Commands on parts of a string. A write replaces a short string's row, and changes only the pages of a long one. */
 export const stringRangeCommands: readonly CommandSpec[] = defineCommands("string", [
   {
     name: "append",
     syntax: "APPEND key value",
     summary: "Appends to a string, creating the key if needed, and returns the new length.",
     since: "2.0.0",
-    complexity: "O(N) for a result of N bytes",
+    complexity: "O(N) for N bytes written",
     opcode: 14,
     level: 1,
     arity: 3,
@@ -84,23 +127,9 @@ export const stringRangeCommands: readonly CommandSpec[] = defineCommands("strin
     keys: ONE_KEY,
     keyUses: ["RW insert"],
     replies: ["integer"],
-    check: (args) => valueTooLong(args[1] as Uint8Array),
-    run(context, slot, args) {
-      const key = args[0] as Uint8Array;
-      const row = context.get(slot, key, true);
-      if (row === undefined) return NOT_RESIDENT;
-      if (!isString(row)) return WRONG_TYPE;
-      const part = args[1] as Uint8Array;
-      if (row === null) {
-        putString(context, slot, key, part, 0);
-        return integer(part.length);
-      }
-      const refusal = growsTooLong(row.payload.length + part.length);
-      if (refusal !== undefined) return refusal;
-      const payload = appended(row.payload, part);
-      putString(context, slot, key, payload, row.expiresAtMs);
-      return integer(payload.length);
-    },
+    ...CHECK_VALUE,
+    isReplySelfContained: true,
+    run: append,
   },
   {
     name: "strlen",
@@ -116,19 +145,14 @@ export const stringRangeCommands: readonly CommandSpec[] = defineCommands("strin
     keyUses: ["RO"],
     replies: ["integer"],
     cost: READS_NO_VALUE,
-    run(context, slot, args) {
-      const row = context.head(slot, args[0] as Uint8Array);
-      if (row === undefined) return NOT_RESIDENT;
-      if (!isString(row)) return WRONG_TYPE;
-      return row === null ? ZERO : integer(row.payload.length);
-    },
+    run: strlen,
   },
   {
     name: "getrange",
     syntax: "GETRANGE key start end",
     summary: "Returns the bytes between two inclusive offsets. Negative offsets count from the end.",
     since: "2.4.0",
-    complexity: "O(1)",
+    complexity: "O(N) for N bytes returned",
     opcode: 16,
     level: 1,
     arity: 4,
@@ -145,7 +169,7 @@ export const stringRangeCommands: readonly CommandSpec[] = defineCommands("strin
     syntax: "SUBSTR key start end",
     summary: "Works like GETRANGE.",
     since: "1.0.0",
-    complexity: "O(1)",
+    complexity: "O(N) for N bytes returned",
     opcode: 17,
     level: 1,
     arity: 4,
@@ -162,7 +186,7 @@ export const stringRangeCommands: readonly CommandSpec[] = defineCommands("strin
     syntax: "SETRANGE key offset value",
     summary: "Overwrites part of a string, padding it with zero bytes if needed, and returns the new length.",
     since: "2.2.0",
-    complexity: "O(N) for a result of N bytes",
+    complexity: "O(N) for N bytes written",
     opcode: 18,
     level: 1,
     arity: 4,
@@ -171,7 +195,8 @@ export const stringRangeCommands: readonly CommandSpec[] = defineCommands("strin
     keyUses: ["RW update"],
     replies: ["integer"],
     cost: { growth: (args) => ((args[2] as Uint8Array).length === 0 ? 0 : Number(parseInt64(args[1] as Uint8Array))) },
-    check: checkSetRange,
+    ...checksWithLimit(checkSetRange),
+    isReplySelfContained: true,
     run: setRange,
   },
 ]);

@@ -1,26 +1,50 @@
-import { type Slot, VALUE_BYTES_MAX } from "../../base/index.ts";
+import { LEVEL_3, type Level, type Slot, STRING_BYTES_MAX, VALUE_BYTES_MAX } from "../../base/index.ts";
 import { newRow, type Row, type RowHead, RowKind } from "../../storage/store/index.ts";
 import { err, errorReply } from "./errors.ts";
-import { type CommandContext, NIL, type Reply } from "./types.ts";
+import { pagedIfLarge, readString } from "./string-pages.ts";
+import { type CommandContext, type CommandSpec, NIL, NOT_RESIDENT, type Reply } from "./types.ts";
 
 export const WRONG_TYPE: Reply = errorReply("WRONGTYPE", "Operation against a key holding the wrong kind of value");
-const TOO_LONG: Reply = err(`string exceeds maximum allowed size (${VALUE_BYTES_MAX} bytes)`);
 
 /** Returns true if a string command can use the row. A missing key counts as an empty string. */
-export const isString = (row: RowHead | null): boolean => row === null || row.kind === RowKind.string;
+export const isString = (row: RowHead | null): boolean =>
+  row === null || row.kind === RowKind.string || row.kind === RowKind.pagedString;
 
-export const bulkOf = (row: Row | null): Reply => (row === null ? NIL : { type: "bulk", bytes: row.payload });
-
-/** Returns an error if an argument is too long to be stored. */
-export function valueTooLong(value: Uint8Array): Reply | undefined {
-  const { length } = value;
-  return length > VALUE_BYTES_MAX
-    ? err(`value is ${length} bytes long; at most ${VALUE_BYTES_MAX} are allowed`)
-    : undefined;
+/** Returns the reply of GET for a row that `isString`. */
+export function bulkOf(
+  context: CommandContext,
+  slot: Slot,
+  key: Uint8Array,
+  row: Row | null,
+): Reply | typeof NOT_RESIDENT {
+  if (row === null) return NIL;
+  const bytes = readString(context, slot, key, row);
+  return bytes === undefined ? NOT_RESIDENT : { type: "bulk", bytes };
 }
 
+/** The maximum length of a string at a format level. */
+export const stringBytesMaxAt = (level: Level): number => (level >= LEVEL_3 ? STRING_BYTES_MAX : VALUE_BYTES_MAX);
+
+/** Declares the argument check of a command whose limits follow from the maximum length of a string. */
+export const checksWithLimit = (
+  check: (args: readonly Uint8Array[], bytesMax: number) => Reply | undefined,
+): Required<Pick<CommandSpec, "check" | "checkBelowLevel3">> => ({
+  check: (args) => check(args, STRING_BYTES_MAX),
+  checkBelowLevel3: (args) => check(args, VALUE_BYTES_MAX),
+});
+
+/** Returns an error if an argument is too long to be stored. */
+export const valueTooLong = ({ length }: Uint8Array, bytesMax: number): Reply | undefined =>
+  length > bytesMax ? err(`value is ${length} bytes long; at most ${bytesMax} are allowed`) : undefined;
+
+/** The checks of a command whose second argument is a value to store. */
+export const CHECK_VALUE: ReturnType<typeof checksWithLimit> = checksWithLimit((args, bytesMax) =>
+  valueTooLong(args[1] as Uint8Array, bytesMax),
+);
+
 /** Returns an error if a string would grow beyond the maximum length. */
-export const growsTooLong = (bytes: number): Reply | undefined => (bytes > VALUE_BYTES_MAX ? TOO_LONG : undefined);
+export const growsTooLong = (bytes: number, bytesMax: number): Reply | undefined =>
+  bytes > bytesMax ? err(`string exceeds maximum allowed size (${bytesMax} bytes)`) : undefined;
 
 /**
  * Returns a writable copy of the row's payload, padded with zeros to `length`. A payload that the transaction already
@@ -58,5 +82,10 @@ export function putString(
   expiresAtMs: number,
 ): void {
   if (expiresAtMs !== 0 && expiresAtMs <= context.nowMs) context.delete(slot, key);
-  else context.put(slot, key, newRow(RowKind.string, expiresAtMs, context.version, payload));
+  else
+    context.put(
+      slot,
+      key,
+      pagedIfLarge(context, slot, key, newRow(RowKind.string, expiresAtMs, context.version, payload)),
+    );
 }

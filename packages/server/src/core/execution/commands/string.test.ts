@@ -1,7 +1,15 @@
 import { expect, test } from "vitest";
-import { REPLY_BYTES_MAX, VALUE_BYTES_MAX } from "../../base/index.ts";
+import {
+  LEVEL_2,
+  LEVEL_3,
+  latin1Bytes,
+  REPLY_BYTES_MAX,
+  STRING_BYTES_MAX,
+  slot,
+  VALUE_BYTES_MAX,
+} from "../../base/index.ts";
 import type { RowKind } from "../../storage/store/index.ts";
-import { NOT_RESIDENT, type Reply } from "./index.ts";
+import { type CommandSpec, commandByName, levelOf, NOT_RESIDENT, type Reply } from "./index.ts";
 import { Rows } from "./testing/rows.ts";
 
 const NOW_MS = 1_700_000_000_000;
@@ -114,7 +122,7 @@ test("APPEND, STRLEN, GETRANGE, SETRANGE; the TTL is kept", () => {
 test("invalid arguments are rejected before replication, with Redis' error texts", () => {
   const integer = "value is not an integer or out of range";
   const invalid = (name: string): string => `invalid expire time in '${name}' command`;
-  const tooLong = `string exceeds maximum allowed size (${VALUE_BYTES_MAX} bytes)`;
+  const tooLong = `string exceeds maximum allowed size (${STRING_BYTES_MAX} bytes)`;
   const rows = rowsAt(NOW_MS);
   for (const [line, text] of [
     ["set k v ex", "syntax error"],
@@ -136,15 +144,27 @@ test("invalid arguments are rejected before replication, with Redis' error texts
     ["getrange k 0 x", integer],
     ["setrange k x v", integer],
     ["setrange k -1 v", "offset is out of range"],
-    [`setrange k ${VALUE_BYTES_MAX} v`, tooLong],
+    [`setrange k ${STRING_BYTES_MAX} v`, tooLong],
     ["setrange k 9223372036854775807 v", tooLong],
   ] as const) {
     expect(rows.ask(line), line).toBe(`(error) ERR ${text}`);
   }
 });
 
-test("a value grows to its limit and not beyond; a rejected command changes nothing", () => {
+test.each([
+  [`setrange k ${VALUE_BYTES_MAX - 1} v`, 1],
+  [`setrange k ${VALUE_BYTES_MAX} v`, LEVEL_3],
+  [`setbit k ${VALUE_BYTES_MAX * 8 - 1} 1`, 1],
+  [`setbit k ${VALUE_BYTES_MAX * 8} 1`, LEVEL_3],
+  [`bitfield k get u8 ${VALUE_BYTES_MAX * 8}`, LEVEL_3],
+])("%s needs format level %i", (line, level) => {
+  const [name, ...args] = line.split(" ").map(latin1Bytes);
+  expect(levelOf(commandByName(name as Uint8Array) as CommandSpec, slot(0), args)).toBe(level);
+});
+
+test("below level 3, a value grows to its limit and not beyond; a rejected command changes nothing", () => {
   const rows = rowsAt(NOW_MS);
+  rows.level = LEVEL_2;
   expect(rows.run("append", "k", new Uint8Array(VALUE_BYTES_MAX - 1))).toEqual({
     type: "integer",
     value: VALUE_BYTES_MAX - 1,

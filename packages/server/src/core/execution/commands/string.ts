@@ -6,7 +6,8 @@ import { SYNTAX_ERROR } from "./errors.ts";
 import { EX, type ExpireForm, PX } from "./expire-time.ts";
 import { isWord } from "./keywords.ts";
 import { expiryOf, stringOptions } from "./string-options.ts";
-import { bulkOf, isString, putString, valueTooLong, WRONG_TYPE } from "./string-row.ts";
+import { pagedIfLarge } from "./string-pages.ts";
+import { bulkOf, CHECK_VALUE, checksWithLimit, isString, putString, valueTooLong, WRONG_TYPE } from "./string-row.ts";
 import {
   type CommandContext,
   type CommandSpec,
@@ -40,7 +41,9 @@ function setWithOptions(context: CommandContext, slot: Slot, args: readonly Uint
     const rowWithValue = context.get(slot, key);
     if (rowWithValue === undefined) return NOT_RESIDENT;
     if (!isString(rowWithValue)) return WRONG_TYPE;
-    before = bulkOf(rowWithValue);
+    const value = bulkOf(context, slot, key, rowWithValue);
+    if (value === NOT_RESIDENT) return value;
+    before = value;
   }
   if (row === null ? options.xx : options.nx) return before ?? NIL;
   putString(context, slot, key, args[1] as Uint8Array, expiresAtMs);
@@ -61,12 +64,12 @@ function hasGetOption(args: readonly Uint8Array[]): boolean {
 }
 
 /** Implements SETEX and PSETEX, whose arguments are key, TTL and value. */
-function setWithExpiry(name: string, form: ExpireForm): Pick<ShardCommand, "check" | "run"> {
+function setWithExpiry(name: string, form: ExpireForm): Pick<ShardCommand, "check" | "checkBelowLevel3" | "run"> {
   return {
-    check(args) {
+    ...checksWithLimit((args, bytesMax) => {
       const expiry = expiryOf(name, form, args[1] as Uint8Array, 0);
-      return typeof expiry === "number" ? valueTooLong(args[2] as Uint8Array) : expiry;
-    },
+      return typeof expiry === "number" ? valueTooLong(args[2] as Uint8Array, bytesMax) : expiry;
+    }),
     run(context, slot, args) {
       const key = args[0] as Uint8Array;
       if (context.exists(slot, key) === undefined) return NOT_RESIDENT;
@@ -94,8 +97,16 @@ function getAndSetExpiry(context: CommandContext, slot: Slot, args: readonly Uin
     if (typeof expiry !== "number") return expiry;
     expiresAtMs = expiry;
   }
-  if (expiresAtMs !== row.expiresAtMs) putString(context, slot, key, row.payload, expiresAtMs);
-  return bulkOf(row);
+  const value = bulkOf(context, slot, key, row);
+  if (value === NOT_RESIDENT || expiresAtMs === row.expiresAtMs) return value;
+  if (expiresAtMs !== 0 && expiresAtMs <= context.nowMs) context.delete(slot, key);
+  else
+    context.put(
+      slot,
+      key,
+      pagedIfLarge(context, slot, key, newRow(row.kind, expiresAtMs, context.version, row.payload)),
+    );
+  return value;
 }
 
 /** Commands on the whole value of one string. */
@@ -115,9 +126,10 @@ export const stringCommands: readonly CommandSpec[] = defineCommands("string", [
     replies: ["bulk", "nil"],
     cost: RETURNS_VIEW,
     run(context, slot, args) {
-      const row = context.get(slot, args[0] as Uint8Array);
+      const key = args[0] as Uint8Array;
+      const row = context.get(slot, key);
       if (row === undefined) return NOT_RESIDENT;
-      return isString(row) ? bulkOf(row) : WRONG_TYPE;
+      return isString(row) ? bulkOf(context, slot, key, row) : WRONG_TYPE;
     },
   },
   {
@@ -138,17 +150,17 @@ export const stringCommands: readonly CommandSpec[] = defineCommands("string", [
     keyUses: ["RW access update variable_flags"],
     replies: ["simple", "bulk", "nil"],
     cost: { values: (args) => (hasGetOption(args) ? ONE_KEY : NO_KEYS) },
-    check(args) {
-      const refusal = valueTooLong(args[1] as Uint8Array);
+    ...checksWithLimit((args, bytesMax) => {
+      const refusal = valueTooLong(args[1] as Uint8Array, bytesMax);
       return refusal !== undefined || args.length === 2 ? refusal : checkSetOptions(args);
-    },
+    }),
     run(context, slot, args) {
       if (args.length > 2) return setWithOptions(context, slot, args);
       const key = args[0] as Uint8Array;
       if (context.exists(slot, key) === undefined) return NOT_RESIDENT;
       // The store copies the payload.
       const payload = args[1] as Uint8Array;
-      context.put(slot, key, newRow(RowKind.string, 0, context.version, payload));
+      context.put(slot, key, pagedIfLarge(context, slot, key, newRow(RowKind.string, 0, context.version, payload)));
       return OK;
     },
   },
@@ -166,7 +178,7 @@ export const stringCommands: readonly CommandSpec[] = defineCommands("string", [
     keyUses: ["OW insert"],
     replies: ["integer"],
     cost: READS_NO_VALUE,
-    check: (args) => valueTooLong(args[1] as Uint8Array),
+    ...CHECK_VALUE,
     run(context, slot, args) {
       const key = args[0] as Uint8Array;
       const row = context.head(slot, key);
@@ -221,14 +233,14 @@ export const stringCommands: readonly CommandSpec[] = defineCommands("string", [
     keys: ONE_KEY,
     keyUses: ["RW access update"],
     replies: ["bulk", "nil"],
-    check: (args) => valueTooLong(args[1] as Uint8Array),
+    ...CHECK_VALUE,
     run(context, slot, args) {
       const key = args[0] as Uint8Array;
       const row = context.get(slot, key);
       if (row === undefined) return NOT_RESIDENT;
       if (!isString(row)) return WRONG_TYPE;
-      const before = bulkOf(row);
-      putString(context, slot, key, args[1] as Uint8Array, 0);
+      const before = bulkOf(context, slot, key, row);
+      if (before !== NOT_RESIDENT) putString(context, slot, key, args[1] as Uint8Array, 0);
       return before;
     },
   },
@@ -251,8 +263,8 @@ export const stringCommands: readonly CommandSpec[] = defineCommands("string", [
       if (row === undefined) return NOT_RESIDENT;
       if (row === null) return NIL;
       if (!isString(row)) return WRONG_TYPE;
-      const before = bulkOf(row);
-      context.delete(slot, key);
+      const before = bulkOf(context, slot, key, row);
+      if (before !== NOT_RESIDENT) context.delete(slot, key);
       return before;
     },
   },

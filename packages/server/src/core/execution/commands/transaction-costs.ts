@@ -1,4 +1,4 @@
-import { bytesEqual, WORK_PER_ARGUMENT_BYTES } from "../../base/index.ts";
+import { bytesEqual, LEVEL_3, type Level, PAGING, VALUE_BYTES_MAX, WORK_PER_ARGUMENT_BYTES } from "../../base/index.ts";
 import { NO_WORK, readsValues, valueKeysOf } from "./costs.ts";
 import type { CommandSpec, TransactionBody, TransactionCosts, ValueRead } from "./types.ts";
 import { lastKey } from "./validate.ts";
@@ -7,16 +7,29 @@ import { lastKey } from "./validate.ts";
  * Returns the bytes that a command may add to rows beyond its own arguments. In a transaction, writes to the same key
  * add up, because each creates a new value.
  */
-export const growthOf = (spec: CommandSpec, args: readonly Uint8Array[]): number =>
-  spec.commandsIn === undefined ? (spec.cost.growth?.(args) ?? 0) : costsIn(spec.commandsIn(args)).growth;
+export function growthOf(spec: CommandSpec, args: readonly Uint8Array[], level: Level): number {
+  if (spec.commandsIn !== undefined) return costsIn(spec.commandsIn(args), level).growth;
+  const growth = spec.cost.growth?.(args) ?? 0;
+  return level >= LEVEL_3 ? growthInPages(growth) : Math.min(growth, VALUE_BYTES_MAX);
+}
 
-export function costsIn(commands: TransactionBody): TransactionCosts {
+/** From level 3 on, a write at a large offset adds at most one page, because holes are not stored. */
+const growthInPages = (growth: number): number => (growth > PAGING.editedRowBytesMax ? PAGING.stringPageBytes : growth);
+
+export function costsIn(commands: TransactionBody, level: Level): TransactionCosts {
   if (commands.costs === undefined) {
     const costs = new CostAccumulator();
     for (const { spec, args } of commands) costs.add(spec, args);
     commands.costs = costs;
   }
-  return commands.costs;
+  const { costs } = commands;
+  if (level < LEVEL_3 || costs.growth === costs.pagedGrowth) return costs;
+  return {
+    ...costs,
+    growth: costs.pagedGrowth,
+    growthMost: Math.min(costs.growthMost, PAGING.editedRowBytesMax),
+    work: costs.work - costs.growth + costs.pagedGrowth,
+  };
 }
 
 /** Returns true for a write that reads values and has a second key, such as COPY, RENAME or BITOP. */
@@ -30,6 +43,7 @@ export class CostAccumulator implements TransactionCosts {
   readonly #copies: boolean;
   growth = 0;
   growthMost = 0;
+  pagedGrowth = 0;
   argumentBytes = 0;
   work = 0;
   moves = false;
@@ -43,10 +57,11 @@ export class CostAccumulator implements TransactionCosts {
   }
 
   add(spec: CommandSpec, args: readonly Uint8Array[]): void {
-    const growth = spec.cost.growth?.(args) ?? 0;
+    const growth = Math.min(spec.cost.growth?.(args) ?? 0, VALUE_BYTES_MAX);
     let bytes = 0;
     for (const arg of args) bytes += arg.length;
     this.growth += growth;
+    this.pagedGrowth += growthInPages(growth);
     this.growthMost = Math.max(this.growthMost, growth);
     this.argumentBytes += bytes;
     this.work += args.length * WORK_PER_ARGUMENT_BYTES + bytes + growth;

@@ -1,4 +1,4 @@
-import type { Level, Slot } from "../../base/index.ts";
+import type { Level, Paging, Slot } from "../../base/index.ts";
 import type { PageEdit, UnlinkedPage } from "../../storage/btree/index.ts";
 import type { FoundKey, Row, RowHead, RowKind } from "../../storage/store/index.ts";
 import type { FamilyName } from "./families.ts";
@@ -72,6 +72,10 @@ export interface RowChange {
 
 /** Access to the B+tree pages of large collections (see `storage/btree/`). Each page is stored as a row of its own. */
 export interface CollectionPages {
+  /** The sizes above which values are split into pages at the command's format level. */
+  readonly paging: Paging;
+  /** The same as `CommandContext.charge`. */
+  charge(bytes: number): boolean;
   /** Returns undefined if the page is not in memory. The handler must then return `NOT_RESIDENT`. */
   page(slot: Slot, valueId: number, page: number): Uint8Array | undefined;
   /** See `PagesAhead.peek`. */
@@ -343,6 +347,8 @@ export interface TransactionCosts {
   /** The sum of the commands' `CostEstimate.growth`. `growthMost` is the largest term of that sum. */
   readonly growth: number;
   readonly growthMost: number;
+  /** Replaces `growth` from format level 3 on, where long strings are stored in pages. */
+  readonly pagedGrowth: number;
   readonly argumentBytes: number;
   /** The work that does not depend on the lengths of values. */
   readonly work: number;
@@ -464,6 +470,11 @@ export interface CommandSpec {
    * of `check`.
    */
   readonly checkFromLevel3?: (args: readonly Uint8Array[]) => Reply | undefined;
+  /**
+   * Replaces `check` below format level 3, for a command whose limits were lower there. A command that it refuses needs
+   * level 3.
+   */
+  readonly checkBelowLevel3?: (args: readonly Uint8Array[]) => Reply | undefined;
   readonly run?: Handler;
   /**
    * True if the reply holds no references into page memory. Replies are sent later, so otherwise the next write must

@@ -3,7 +3,6 @@ import {
   hashSlotOf,
   inAnySlots,
   KEY_BYTES_MAX,
-  LEVEL_2,
   LEVEL_3,
   type Level,
   type Slot,
@@ -85,23 +84,31 @@ function slotOfAll(args: readonly Uint8Array[], positions: KeyPositions, shardOf
   return isSpread ? inAnySlots(slot) : slot;
 }
 
-/** Runs the command's own argument check for the given format level, and returns its error, if any. */
-export function checkArguments(spec: CommandSpec, args: readonly Uint8Array[], level: Level): Reply | undefined {
-  return ((level >= LEVEL_3 ? spec.checkFromLevel3 : undefined) ?? spec.check)?.(args);
+/**
+ * Runs the command's own argument check for the given format level, and returns its error, if any. Without a level, it
+ * accepts what any level accepts.
+ */
+export function checkArguments(
+  spec: CommandSpec,
+  args: readonly Uint8Array[],
+  level: Level | undefined,
+): Reply | undefined {
+  if (level === undefined) return spec.check?.(args);
+  return ((level >= LEVEL_3 ? spec.checkFromLevel3 : spec.checkBelowLevel3) ?? spec.check)?.(args);
 }
 
 /**
  * Validates a command before it is dispatched: its arity, its own argument check, the key lengths, and that all keys
  * share a slot or shard. Returns the slot of the first key, or the error to reply with.
  *
- * For commands from clients, pass the newest `level`. The default accepts everything that a node of an older release
+ * For commands from clients, pass the newest `level`. The default accepts everything that a node of any release
  * may have validated and forwarded.
  */
 export function validateCommand(
   spec: CommandSpec,
   args: readonly Uint8Array[],
   shardOf?: ShardOf,
-  level: Level = LEVEL_2,
+  level?: Level,
 ): Slot | Reply {
   if (!arityFits(spec, args.length)) return wrongArity(spec.name);
   const refusal = checkArguments(spec, args, level);

@@ -1,4 +1,10 @@
-import { COMMAND_VALUES_BYTES_MAX, type Slot, TRANSACTION_WORK_MAX, VALUE_BYTES_MAX } from "../../base/index.ts";
+import {
+  COMMAND_VALUES_BYTES_MAX,
+  type Level,
+  type Slot,
+  TRANSACTION_WORK_MAX,
+  VALUE_BYTES_MAX,
+} from "../../base/index.ts";
 import { valueKeyPositions } from "./costs.ts";
 import { costsIn, movesValues, workAtMost } from "./transaction-costs.ts";
 import type { CommandSpec, TransactionBody } from "./types.ts";
@@ -14,7 +20,7 @@ export interface FutureLengths {
 
 /**
  * Estimates what applying a write costs each replica: the bytes of the values that it loads and creates, excluding its
- * arguments and its `growth`. For strings this is an upper bound. The estimate of a transaction also includes
+ * arguments and its `growth`. For strings in one row this is an upper bound. The estimate of a transaction also includes
  * everything that its commands scan or copy, which can be much more. Any other command copies a value at most once, so
  * its work is at most twice the estimate.
  */
@@ -23,8 +29,9 @@ export function estimatedCostOf(
   slot: Slot,
   args: readonly Uint8Array[],
   lengths: FutureLengths,
+  level: Level,
 ): number {
-  if (spec.commandsIn !== undefined) return costOfTransaction(spec.commandsIn(args), slot, args, lengths);
+  if (spec.commandsIn !== undefined) return costOfTransaction(spec.commandsIn(args), slot, args, lengths, level);
   // A collection's head row is short at any size, and the pages that the command will touch cannot be predicted.
   if (spec.isOnCollection === true) return 0;
   const values = valueKeyPositions(spec, args);
@@ -41,8 +48,9 @@ function costOfTransaction(
   slot: Slot,
   args: readonly Uint8Array[],
   lengths: FutureLengths,
+  level: Level,
 ): number {
-  const costs = costsIn(commands);
+  const costs = costsIn(commands, level);
   // No value can grow by more than the size of the encoded transaction plus the `growth` of its commands.
   const growth = (args[0] as Uint8Array).length + costs.growth;
   let looked = 0;

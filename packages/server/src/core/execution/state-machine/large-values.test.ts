@@ -206,10 +206,16 @@ test("the estimated cost of a write comes from the value lengths in memory", () 
   pair.write(command("set", "large", value), command("set", "small", "1"));
   pair.write(command("set", "other", "1"));
   const bytes = ({ spec, args }: Command, { machine } = pair.warm): number =>
-    estimatedCostOf(spec, SLOT, args, {
-      longest: (at, key) => machine.keyspace.lengthOf(at, key) ?? VALUE_BYTES_MAX,
-      moves: () => undefined,
-    });
+    estimatedCostOf(
+      spec,
+      SLOT,
+      args,
+      {
+        longest: (at, key) => machine.keyspace.lengthOf(at, key) ?? VALUE_BYTES_MAX,
+        moves: () => undefined,
+      },
+      machine.level,
+    );
   expect(pair.warm.machine.keyspace.lengthOf(SLOT, latin1Bytes("none"))).toBe(0);
   expect(pair.cold.machine.keyspace.lengthOf(SLOT, latin1Bytes("large"))).toBeUndefined();
   expect(bytes(command("append", "large", "x"))).toBe(MIB);

@@ -8,6 +8,9 @@ import {
   inDatabase,
   LEVEL_3,
   type Level,
+  NO_PAGING,
+  PAGING,
+  type Paging,
   putU32BigEndian,
   type Slot,
   slot as toSlot,
@@ -40,6 +43,7 @@ const NO_SLOT = toSlot(0);
 export interface PageBudget {
   /** Charges for reading a page. Returns false if the command has exceeded its limits. */
   takePage(name: Uint8Array, bytes: number): boolean;
+  charge(bytes: number): boolean;
   missPage(need: RowNeed): void;
   /** The rows that the command has missed. If there are any, it restarts, and this run's charges are discarded. */
   readonly missing: readonly RowNeed[];
@@ -60,6 +64,8 @@ export interface PageBudget {
 export class ShardPages implements CollectionPages {
   readonly #keyspace: Keyspace;
   readonly #budget: PageBudget;
+  /** The sizes that apply from level 3 on. The simulator lowers them. */
+  level3Paging: Paging = PAGING;
   readonly #name: Uint8Array = new Uint8Array(10);
   readonly #recent: RecentPages = new RecentPages();
   /**
@@ -90,6 +96,14 @@ export class ShardPages implements CollectionPages {
     this.#nextValueId = input.u64();
     this.#seeds = [input.u32(), input.u32()];
     while (input.remaining > 0) this.#queues.set(input.u16(), { first: input.u64(), next: input.u64() });
+  }
+
+  get paging(): Paging {
+    return this.#budget.level >= LEVEL_3 ? this.level3Paging : NO_PAGING;
+  }
+
+  charge(bytes: number): boolean {
+    return this.#budget.charge(bytes);
   }
 
   get seeds(): readonly [number, number] {

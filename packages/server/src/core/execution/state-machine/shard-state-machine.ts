@@ -119,6 +119,7 @@ export class ShardStateMachine implements StateMachine {
       statistics,
       prefetcher: new Prefetcher(env, keyspace, commands, databases, () => counts.total >= warmedFromKeys),
     };
+    if (limits.paging !== undefined) this.#state.context.pages.level3Paging = limits.paging;
     this.#commands = commands;
     this.#clockCheckBytes = limits.clockCheckBytes ?? APPLY_CLOCK_CHECK_BYTES;
     this.#features = featuresOf(this.#state, texts, limits);

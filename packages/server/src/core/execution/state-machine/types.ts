@@ -1,4 +1,4 @@
-import type { Level, Slot } from "../../base/index.ts";
+import type { Level, Paging, Slot } from "../../base/index.ts";
 import type { Entry } from "../../raft/index.ts";
 import type { FoundKey, RowNeed } from "../../storage/store/index.ts";
 import type { CommandSpec, NOT_RESIDENT, Reply } from "../commands/index.ts";
@@ -12,10 +12,11 @@ import type { SlicedRead } from "./sliced-transaction.ts";
 
 /** Overrides of the production limits. The simulator lowers them so that short runs reach them. */
 export interface ShardLimits {
-  /** These three decide how entries are applied, so they must be the same on all replicas for ever. */
+  /** These decide how entries are applied, so they must be the same on all replicas for ever. */
   readonly sessions?: SessionLimits | undefined;
   readonly clientSessions?: ClientSessionLimits | undefined;
   readonly command?: CommandLimits | undefined;
+  readonly paging?: Paging | undefined;
   /** Overrides APPLY_CLOCK_CHECK_BYTES. */
   readonly clockCheckBytes?: number | undefined;
   /** Overrides WARMED_FROM_KEYS. */

@@ -110,7 +110,7 @@ export type Clocks = Pick<Env, "monotonicMs" | "wallMs">;
 export const logTimeOf = (clocks: Clocks): number => Math.max(0, Math.floor(clocks.wallMs()));
 
 /** Estimates the cost of applying a command (see `estimatedCostOf`). It is called once, when the command arrives. */
-export type CostEstimator = (request: Request, args: readonly Uint8Array[]) => number;
+export type CostEstimator = (request: Request, args: readonly Uint8Array[], level: Level) => number;
 
 /**
  * Group commit: all writes that arrive between two event-loop iterations become one entry, up to the entry's limits.
@@ -157,13 +157,13 @@ export class BatchBuilder {
   }
 
   add(request: Request, args: readonly Uint8Array[], clocks: Clocks, level: Level): void {
-    const cost = this.#estimateCost(request, args);
+    const cost = this.#estimateCost(request, args, level);
     if (this.#cost + cost > this.#costMax && this.#requests.length > 0) this.#seal(logTimeOf(clocks));
     this.#cost += cost;
     this.#encoder.add(request.spec.opcode, request.slot, originAt(level, request.origin), args);
     if (this.#requests.length === 0) this.#arrivedMs = clocks.monotonicMs();
     this.#requests.push(request);
-    this.#growth += growthOf(request.spec, args);
+    this.#growth += growthOf(request.spec, args, level);
     if (this.#encoder.bytes + this.#growth >= ENTRY_BYTES_TARGET || this.#requests.length >= ENTRY_COMMANDS_MAX) {
       this.#seal(logTimeOf(clocks));
     }

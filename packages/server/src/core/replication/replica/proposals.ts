@@ -63,7 +63,7 @@ export class Proposals {
     const lengths = new LengthsInFlight(lengthNow, () => this.#builder.cumulativeBytes);
     this.#lengths = lengths;
     this.#builder = new BatchBuilder(
-      ({ spec, slot }, args) => estimatedCostOf(spec, slot, args, lengths),
+      ({ spec, slot }, args, level) => estimatedCostOf(spec, slot, args, lengths, level),
       entryCostMax,
     );
   }

@@ -1,6 +1,7 @@
 import { expect, test } from "vitest";
 import { type Slot, slot } from "../../base/index.ts";
 import { PageMissing, TreeValue } from "./index.ts";
+import { NO_STORE } from "./value-pages.ts";
 
 test("a scan over pages that are not in memory restarts only a few times, not once per leaf or parent", () => {
   const shapes = [{ keyBytes: 0, leafBytes: 256 }];
@@ -8,7 +9,7 @@ test("a scan over pages that are not in memory restarts only a few times, not on
   const value = new TreeValue(
     shapes,
     undefined,
-    { peekPage: () => undefined, page: () => undefined, allocateValueId: () => 1 },
+    { ...NO_STORE, page: () => undefined, allocateValueId: () => 1 },
     slot(0),
   );
   const tree = value.tree(0);
@@ -26,7 +27,7 @@ test("a scan over pages that are not in memory restarts only a few times, not on
     return undefined;
   };
   const store = {
-    peekPage: () => undefined,
+    ...NO_STORE,
     page: (_slot: Slot, _value: number, number: number) => page(number),
     allocateValueId: () => 1,
   };

@@ -1,4 +1,5 @@
 import { EMPTY_BYTES, u16At } from "../../base/index.ts";
+import { tailAt, valueAt } from "./overflow.ts";
 import {
   bodyAt,
   childAt,
@@ -17,8 +18,6 @@ import {
   slotAt,
   slotBytesOf,
   subtreeCountAt,
-  tailAt,
-  valueAt,
   valueLengthAt,
   valueStart,
 } from "./page.ts";

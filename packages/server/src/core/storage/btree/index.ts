@@ -1,5 +1,6 @@
 /**
- * The counted B+tree of small pages from which hashes, lists, sets, sorted sets and streams are built.
+ * The counted B+tree of small pages from which hashes, lists, sets, sorted sets and streams are built, and
+ * the pages of large strings.
  *
  * Invariants
  * - A page that a reply may reference is copied on write. Other pages are edited in place, by `PageEdit`.
@@ -19,6 +20,7 @@ export { type EntrySortKey, inspectPage, mayFollow, type PageContent } from "./i
 export { hashMember } from "./member-hash.ts";
 export { forEachMerged } from "./merge-iterator.ts";
 export type { PageEdit } from "./page-edit.ts";
+export { type Extent, PagedString, pagedStringLength, type StringPages } from "./paged-string.ts";
 export { type StoredPages, StoredTree, StoredValue } from "./stored-value.ts";
 export { Tree } from "./tree.ts";
 export {

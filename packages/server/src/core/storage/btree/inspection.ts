@@ -5,6 +5,7 @@ import {
   entriesOf,
   inlineTail,
   levelOf,
+  overflowCountAt,
   overflowPageAt,
   slotAt,
   subtreeCountAt,
@@ -42,7 +43,9 @@ export function inspectPage(page: Uint8Array): PageContent {
     entries,
     children:
       level === 0 ? [] : numbers.map((at) => ({ page: childAt(page, at), elementCount: subtreeCountAt(page, at) })),
-    overflowPages: numbers.map((at) => overflowPageAt(page, at)).filter((rest) => rest !== 0),
+    overflowPages: numbers.flatMap((at) =>
+      Array.from({ length: overflowCountAt(page, at) }, (_, n) => overflowPageAt(page, at) + n),
+    ),
     sortKeys: numbers.map((at) => {
       const body = bodyAt(page, at);
       const tail = inlineTail(page, body);

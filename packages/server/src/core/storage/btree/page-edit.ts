@@ -6,8 +6,8 @@ import { insertChildIn, insertIn, removeIn, replaceValueIn } from "./page-splice
 /** The fixed cost of an edit, for locating the entry and moving bytes. */
 const EDIT_BYTES = 16;
 
-/** The operation on a leaf's entry, or `inner` for any change to an inner page. */
-type Kind = "insert" | "remove" | "move" | "value" | "inner";
+/** The operation on a leaf's entry, `inner` for any change to an inner page, or `bytes` for a page of a string. */
+type Kind = "insert" | "remove" | "move" | "value" | "inner" | "bytes";
 
 /**
  * A small change that can be applied to a page in place, without copying the page. Most commands change only one entry
@@ -95,6 +95,13 @@ export class PageEdit {
     return edit;
   }
 
+  /** Overwrites the bytes at offset `at` of a string's page, which is padded with zeros if it is shorter. */
+  static ofBytes(number: number, page: Uint8Array, at: number, bytes: Uint8Array): PageEdit {
+    const edit = new PageEdit("bytes", number, page, at, Math.max(0, at + bytes.length - page.length), bytes.length);
+    edit.value = bytes;
+    return edit;
+  }
+
   /** Adds to the element count of an inner page's entry. */
   static ofCount(number: number, page: Uint8Array, entry: number, elementCount: number): PageEdit {
     const edit = new PageEdit("inner", number, page, entry, 0, 0);
@@ -125,6 +132,9 @@ export class PageEdit {
   applyInPlace(buffer: Uint8Array, start = 0): void {
     const { before, at, counts } = this;
     switch (this.#kind) {
+      case "bytes":
+        if (at > before) buffer.fill(0, before, at);
+        return buffer.set(this.value, at);
       case "value":
         return replaceValueIn(buffer, start, before, at, this.value);
       case "insert":

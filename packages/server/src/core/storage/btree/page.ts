@@ -1,4 +1,4 @@
-import { EMPTY_BYTES, u16At, u32At } from "../../base/index.ts";
+import { mark, u16At, u32At } from "../../base/index.ts";
 import { allocatePage } from "./page-allocator.ts";
 
 /**
@@ -7,8 +7,8 @@ import { allocatePage } from "./page-allocator.ts";
  *   page   u8 height (0: leaf) | u8 key length | u16 number of entries | slots | bodies
  *   slot   key | u16 offset of the body | in inner pages: u32 child, u32 number of elements in the subtree
  *   body   u16 tail length | tail | value
- *   or     u16 inline tail length, with the LONG flag | u32 tail length | u32 value length |
- *          u32 overflow page | inline part of the tail | first bytes of the value
+ *   or     u8 inline tail length | u8 the LONG flag, and log2 of the size of the overflow pages if there are several |
+ *          u32 tail length | u32 value length | u32 first overflow page | inline part of the tail | first bytes of the value
  *
  * Functions that add or remove entries return a new page, because a row or a reply may reference the old one.
  */
@@ -16,6 +16,8 @@ export const HEAD_BYTES = 4;
 /** The extra bytes in a slot of an inner page: the child's page number and element count. */
 export const CHILD_BYTES = 8;
 const LONG = 0x8000;
+/** Selects the inline tail length from the first u16 of a body with the LONG flag. */
+const INLINE = 0xff;
 const LONG_HEAD_BYTES = 14;
 /** The length of the inline prefix of a long tail. It is nearly always enough to decide a comparison. */
 export const LONG_TAIL_BYTES = 64;
@@ -262,16 +264,24 @@ export function shortBody(tail: Uint8Array, value: Uint8Array): Uint8Array {
   return body;
 }
 
+/** Stores overflow pages. */
+export interface OverflowWriter {
+  /** The maximum size of one overflow page. */
+  readonly overflowPageBytes: number;
+  /** Returns the number of the new page. Consecutive calls return consecutive numbers. */
+  addOverflowPage(page: Uint8Array): number;
+}
+
 /**
  * Encodes an entry's body for a page of at most `limit` bytes. If the entry is too long, `rests` stores its overflow
- * page and returns that page's number. The first bytes of the value are then stored in both pages.
+ * pages. The first bytes of the value are then stored both inline and there.
  */
 export function bodyOf(
   shape: EntryShape,
   tail: Uint8Array,
   value: Uint8Array,
   limit: number,
-  rests: { addOverflowPage(rest: Uint8Array): number },
+  rests: OverflowWriter,
 ): Uint8Array {
   if (!needsOverflowPage(shape, tail.length, value.length, limit)) return shortBody(tail, value);
   const here = Math.min(tail.length, LONG_TAIL_BYTES);
@@ -282,14 +292,25 @@ export function bodyOf(
   putU32(body, 6, value.length);
   body.set(tail.subarray(0, here), LONG_HEAD_BYTES);
   body.set(first, LONG_HEAD_BYTES + here);
-  const rest = new Uint8Array(tail.length - here + value.length);
-  rest.set(tail.subarray(here));
-  rest.set(value, tail.length - here);
-  putU32(body, 10, rests.addOverflowPage(rest));
+  const bytes = tail.length - here + value.length;
+  const pageBytes = Math.min(bytes, rests.overflowPageBytes);
+  if (pageBytes < bytes) {
+    mark("btree: element gets several overflow pages");
+    putU16(body, 0, here | LONG | (Math.log2(pageBytes) << 8));
+  }
+  for (let from = 0; from < bytes; from += pageBytes) {
+    const overflow = new Uint8Array(Math.min(pageBytes, bytes - from));
+    const ofTail = tail.subarray(here + from, here + from + overflow.length);
+    const valueFrom = Math.max(0, here + from - tail.length);
+    overflow.set(ofTail);
+    overflow.set(value.subarray(valueFrom, valueFrom + overflow.length - ofTail.length), ofTail.length);
+    const number = rests.addOverflowPage(overflow);
+    if (from === 0) putU32(body, 10, number);
+  }
   return body;
 }
 
-/** Returns the number of the entry's overflow page, or 0 if it has none. */
+/** Returns the number of the entry's first overflow page, or 0 if it has none. */
 export function overflowPageAt(page: Uint8Array, entry: number): number {
   const body = bodyAt(page, entry);
   return (u16At(page, body) & LONG) === 0 ? 0 : u32At(page, body + 10);
@@ -302,11 +323,24 @@ export function overflowBytesOf(page: Uint8Array): number {
   return bytes;
 }
 
-/** Returns the size of the entry's overflow page, or 0 if it has none. */
+/** Returns the total size of the entry's overflow pages, or 0 if it has none. */
 export function overflowBytesAt(page: Uint8Array, entry: number): number {
   if (overflowPageAt(page, entry) === 0) return 0;
   const body = bodyAt(page, entry);
   return tailLengthAt(page, body) - inlineTail(page, body).length + valueLengthAt(page, entry);
+}
+
+/** Returns the size of each but the last overflow page of an entry that has several, and 0 for an entry that has one. */
+export function splitBytesAt(page: Uint8Array, entry: number): number {
+  const shift = (u16At(page, bodyAt(page, entry)) & ~LONG) >>> 8;
+  return shift === 0 ? 0 : 2 ** shift;
+}
+
+/** Returns how many overflow pages the entry has. Their numbers are consecutive. */
+export function overflowCountAt(page: Uint8Array, entry: number): number {
+  if (overflowPageAt(page, entry) === 0) return 0;
+  const pageBytes = splitBytesAt(page, entry);
+  return pageBytes === 0 ? 1 : Math.ceil(overflowBytesAt(page, entry) / pageBytes);
 }
 
 /** True if a part of the entry's tail is in its overflow page. */
@@ -323,7 +357,7 @@ export function tailLengthAt(page: Uint8Array, body: number): number {
 export function inlineTail(page: Uint8Array, body: number): Uint8Array {
   const length = u16At(page, body);
   if ((length & LONG) === 0) return page.subarray(body + 2, body + 2 + length);
-  return page.subarray(body + LONG_HEAD_BYTES, body + LONG_HEAD_BYTES + (length & ~LONG));
+  return page.subarray(body + LONG_HEAD_BYTES, body + LONG_HEAD_BYTES + (length & INLINE));
 }
 
 /** Returns the length of the tail, or -1 if the entry has an overflow page. */
@@ -343,7 +377,7 @@ export function valueLengthAt(page: Uint8Array, entry: number): number {
 export function valueStart(page: Uint8Array, entry: number): Uint8Array {
   const body = bodyAt(page, entry);
   const length = u16At(page, body);
-  const tail = (length & LONG) === 0 ? 2 + length : LONG_HEAD_BYTES + (length & ~LONG);
+  const tail = (length & LONG) === 0 ? 2 + length : LONG_HEAD_BYTES + (length & INLINE);
   return page.subarray(body + tail, bodyAt(page, entry + 1));
 }
 
@@ -360,7 +394,7 @@ export function inlineValue(page: Uint8Array, entry: number): Uint8Array {
 export function compareInline(page: Uint8Array, body: number, tail: Uint8Array): number | undefined {
   const length = u16At(page, body);
   const needsOverflowPage = (length & LONG) !== 0;
-  const here = length & ~LONG;
+  const here = needsOverflowPage ? length & INLINE : length;
   const at = body + (needsOverflowPage ? LONG_HEAD_BYTES : 2);
   const common = here < tail.length ? here : tail.length;
   for (let i = 0; i < common; i += 1) {
@@ -369,52 +403,4 @@ export function compareInline(page: Uint8Array, body: number, tail: Uint8Array):
   }
   if (here >= tail.length) return needsOverflowPage ? u32At(page, body + 2) - tail.length : here - tail.length;
   return needsOverflowPage && u32At(page, body + 2) > here ? undefined : here - tail.length;
-}
-
-/** Reads overflow pages by number. */
-export interface OverflowPages {
-  read(page: number): Uint8Array;
-}
-
-/** Returns the complete tail, reading the overflow page if necessary. */
-export function tailAt(page: Uint8Array, entry: number, pages: OverflowPages): Uint8Array {
-  const body = bodyAt(page, entry);
-  const here = inlineTail(page, body);
-  const length = tailLengthAt(page, body);
-  if (here.length === length) return here;
-  const tail = new Uint8Array(length);
-  tail.set(here);
-  tail.set(pages.read(overflowPageAt(page, entry)).subarray(0, length - here.length), here.length);
-  return tail;
-}
-
-export function valueAt(page: Uint8Array, entry: number, pages: OverflowPages): Uint8Array {
-  const rest = overflowPageAt(page, entry);
-  if (rest === 0) return inlineValue(page, entry);
-  const bytes = pages.read(rest);
-  return bytes.subarray(bytes.length - valueLengthAt(page, entry));
-}
-
-/**
- * Returns the shortest separator that is greater than the previous entry and not greater than this one (suffix
- * truncation).
- */
-export function separatorAt(
-  page: Uint8Array,
-  entry: number,
-  pages: OverflowPages,
-): { key: Uint8Array; tail: Uint8Array } {
-  const keyBytes = keyBytesOf(page);
-  const before = slotAt(page, entry - 1);
-  const slot = slotAt(page, entry);
-  const key = page.slice(slot, slot + keyBytes);
-  let isSame = true;
-  for (let i = 0; i < keyBytes && isSame; i += 1) isSame = page[before + i] === key[i];
-  if (levelOf(page) === 0 && !isSame) return { key, tail: EMPTY_BYTES };
-  const tail = tailAt(page, entry, pages);
-  if (levelOf(page) > 0 || tail.length === 0) return { key, tail };
-  const other = tailAt(page, entry - 1, pages);
-  let length = 0;
-  while (length < other.length && other[length] === tail[length]) length += 1;
-  return { key, tail: tail.subarray(0, length + 1) };
 }

@@ -6,6 +6,7 @@ import {
   levelOf,
   overflowBytesAt,
   overflowPageAt,
+  splitBytesAt,
   subtreeCountAt,
 } from "./page.ts";
 import type { Pages, PagesAhead } from "./value-pages.ts";
@@ -38,7 +39,9 @@ const neededBytes = (leaf: Uint8Array, entry: number, part: ElementPart): number
 /** Queues the overflow page of one element, if a read of this part needs it. */
 export function prefetchOverflow(pages: PagesAhead, leaf: Uint8Array, entry: number, part: ElementPart): void {
   const bytes = neededBytes(leaf, entry, part);
-  if (bytes > 0) pages.peek(overflowPageAt(leaf, entry), bytes);
+  if (bytes === 0) return;
+  const pageBytes = splitBytesAt(leaf, entry) || bytes;
+  for (let at = 0; at * pageBytes < bytes; at += 1) pages.peek(overflowPageAt(leaf, entry) + at, pageBytes);
 }
 
 /**

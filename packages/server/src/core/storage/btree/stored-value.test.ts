@@ -1,6 +1,7 @@
 import { expect, test } from "vitest";
 import { latin1, slot } from "../../base/index.ts";
 import {
+  NO_STORE,
   type PageEdit,
   PageMissing,
   type StoredPages,
@@ -18,7 +19,7 @@ const SHAPES = [
   { keyBytes: 0, leafBytes: 256 },
 ];
 
-const NO_PAGES: StoredPages = { peekPage: () => undefined, page: () => undefined, editPage: () => undefined };
+const NO_PAGES: StoredPages = { ...NO_STORE, editPage: () => undefined };
 
 const keyOf = (number: number): Uint8Array => Uint8Array.of(number >>> 8, number);
 
@@ -27,12 +28,7 @@ function valueWith(members: number): {
   readonly head: Uint8Array;
   readonly pages: ReadonlyMap<number, Uint8Array | null>;
 } {
-  const value = new TreeValue(
-    SHAPES,
-    undefined,
-    { peekPage: () => undefined, page: () => undefined, allocateValueId: () => 5 },
-    SLOT,
-  );
+  const value = new TreeValue(SHAPES, undefined, { ...NO_STORE, allocateValueId: () => 5 }, SLOT);
   const [tree, other] = value.trees as [Tree, Tree];
   for (let at = 0; at < members; at += 1) {
     tree.seekAt(at);
@@ -110,7 +106,7 @@ class Kept {
 
   removeLong(at: number): void {
     const store = {
-      peekPage: () => undefined,
+      ...NO_STORE,
       page: (_: unknown, __: number, number: number) => this.page(number),
       allocateValueId: () => 5,
     };
@@ -128,7 +124,7 @@ class Kept {
   remove(at: number): void {
     const stored = this.#stored;
     const pages: StoredPages = {
-      peekPage: () => undefined,
+      ...NO_STORE,
       page: (_, __, number) => this.page(number),
       editPage: (_, __, edit) => this.edit(edit),
     };

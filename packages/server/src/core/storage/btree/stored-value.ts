@@ -18,6 +18,8 @@ function countsOf(page: number, edits: readonly PageEdit[]): number[] | undefine
 
 /** The store that holds the pages of all collections. */
 export interface StoredPages {
+  /** Charges the command for work. Returns false if it has exceeded its limits. */
+  charge(bytes: number): boolean;
   /** Returns undefined, and queues the page for fetching, if the page is not in memory. */
   page(slot: Slot, valueId: number, page: number): Uint8Array | undefined;
   /** See `PagesAhead.peek`. */
@@ -247,6 +249,10 @@ export class StoredValue implements Pages {
 
   peek(number: number, bytes: number): Uint8Array | undefined {
     return this.#pages?.peekPage(this.#slot as Slot, this.#id, number, bytes);
+  }
+
+  chargeCopy(bytes: number): void {
+    if (this.#pages?.charge(bytes) === false) missPage();
   }
 
   missing(): never {

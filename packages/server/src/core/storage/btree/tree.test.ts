@@ -4,6 +4,7 @@ import {
   ElementBatch,
   forEachMerged,
   hashMember,
+  NO_STORE,
   type PageStore,
   pagesBelow,
   type Shape,
@@ -24,6 +25,7 @@ class Stored {
   }
 
   readonly #store: PageStore = {
+    ...NO_STORE,
     peekPage: () => undefined,
     page: (_slot, _value, number) => this.pages.get(number) as Uint8Array,
     allocateValueId: () => 1,

@@ -1,6 +1,7 @@
 import { assert, EMPTY_BYTES } from "../../base/index.ts";
 import { INNER_BYTES } from "./cursor.ts";
 import type { ElementBatch } from "./element-batch.ts";
+import { separatorAt } from "./overflow.ts";
 import {
   bodyAt,
   emptyPage,
@@ -9,7 +10,6 @@ import {
   membersOf,
   type NewEntry,
   part,
-  separatorAt,
   setSubtreeCount,
   shortBody,
   slotAt,

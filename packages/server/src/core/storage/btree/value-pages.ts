@@ -1,6 +1,8 @@
-import { assert, type Slot } from "../../base/index.ts";
-import { bodyOf, childAt, type EntryShape, entriesOf, levelOf, overflowPageAt } from "./page.ts";
+import { assert, NO_PAGING, type Paging, type Slot } from "../../base/index.ts";
+import type { OverflowPages } from "./overflow.ts";
+import { bodyOf, childAt, type EntryShape, entriesOf, levelOf, overflowCountAt, overflowPageAt } from "./page.ts";
 import type { PageEdit } from "./page-edit.ts";
+import { isPageMap, listsMaps, mappedPages } from "./page-map.ts";
 
 /** Page access for a command that is aborting. It is never charged, and so cannot change the command's result. */
 export interface PagesAhead {
@@ -12,16 +14,15 @@ export interface PagesAhead {
 }
 
 /** The access to a collection's pages that a cursor needs. */
-export interface Pages extends PagesAhead {
-  /** True if the page is in memory. Otherwise the page is queued for fetching. */
-  has(number: number): boolean;
-  /** Throws `PageMissing`, which aborts the command, if the page is not in memory. */
-  read(number: number): Uint8Array;
+export interface Pages extends PagesAhead, OverflowPages {
   missing(): never;
 }
 
 /** The store that holds the pages of all collections. */
 export interface PageStore {
+  readonly paging: Paging;
+  /** Charges the command for work. Returns false if it has exceeded its limits. */
+  charge(bytes: number): boolean;
   /** Returns undefined, and queues the page for fetching, if the page is not in memory. */
   page(slot: Slot, valueId: number, page: number): Uint8Array | undefined;
   /** See `PagesAhead.peek`. */
@@ -31,7 +32,13 @@ export interface PageStore {
 }
 
 /** The store for temporary collections, which are never saved. */
-export const NO_STORE: PageStore = { page: () => undefined, peekPage: () => undefined, allocateValueId: () => 0 };
+export const NO_STORE: PageStore = {
+  paging: NO_PAGING,
+  charge: () => true,
+  page: () => undefined,
+  peekPage: () => undefined,
+  allocateValueId: () => 0,
+};
 
 /**
  * Thrown when a required page is not in memory. The command aborts without effect, and restarts once the page is
@@ -166,6 +173,14 @@ export class ValuePages {
     return number;
   }
 
+  chargeCopy(bytes: number): void {
+    if (!this.#store.charge(bytes)) missPage();
+  }
+
+  get overflowPageBytes(): number {
+    return this.#store.paging.rowBytesMax;
+  }
+
   addOverflowPage(rest: Uint8Array): number {
     this.hasOverflowPages = true;
     return this.add(rest);
@@ -206,19 +221,20 @@ export class ValuePages {
   deleteOverflowPages(page: Uint8Array, first: number, end: number): void {
     if (!this.hasOverflowPages) return;
     for (let i = first; i < end; i += 1) {
-      const rest = overflowPageAt(page, i);
-      if (rest !== 0) this.delete(rest);
+      for (let left = overflowCountAt(page, i); left > 0; left -= 1) this.delete(overflowPageAt(page, i) + left - 1);
     }
   }
 }
 
 /** Returns the children and overflow pages that an unlinked page references, for garbage collection. */
 export function pagesBelow(page: Uint8Array, hasOverflowPages: boolean): UnlinkedPage[] {
+  if (isPageMap(page))
+    return mappedPages(page).map((number) => ({ page: number, hasMore: listsMaps(page), hasOverflowPages: false }));
   const level = levelOf(page);
   const below: UnlinkedPage[] = [];
   for (let i = 0, entries = entriesOf(page); i < entries; i += 1) {
-    const rest = overflowPageAt(page, i);
-    if (rest !== 0) below.push({ page: rest, hasMore: false, hasOverflowPages: false });
+    for (let at = 0, count = overflowCountAt(page, i); at < count; at += 1)
+      below.push({ page: overflowPageAt(page, i) + at, hasMore: false, hasOverflowPages: false });
     if (level > 0) below.push({ page: childAt(page, i), hasMore: level > 1 || hasOverflowPages, hasOverflowPages });
   }
   return below;

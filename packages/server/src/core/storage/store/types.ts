@@ -1,7 +1,16 @@
 import type { DurationHistogram, GroupId, Index, KeyspaceId, ReplicaId, SherdError, Slot } from "../../base/index.ts";
 
 /** The type of a key's primary row. These numbers are stored on disk: never change or reuse one. */
-export const RowKind = { string: 1, hash: 2, sortedSet: 3, list: 4, set: 5, stream: 6, page: 16 } as const;
+export const RowKind = {
+  string: 1,
+  hash: 2,
+  sortedSet: 3,
+  list: 4,
+  set: 5,
+  stream: 6,
+  pagedString: 7,
+  page: 16,
+} as const;
 export type RowKind = (typeof RowKind)[keyof typeof RowKind];
 
 /** The result of `Keyspace.expiryOf` for a key that does not exist. */

@@ -1,4 +1,11 @@
-import { LEVEL_3, REPLY_BYTES_MAX, type Slot, VALUE_BYTES_MAX } from "../../../base/index.ts";
+import {
+  ELEMENT_BYTES_MAX,
+  LEVEL_3,
+  type Level,
+  REPLY_BYTES_MAX,
+  type Slot,
+  VALUE_BYTES_MAX,
+} from "../../../base/index.ts";
 import {
   FIRST_EXCLUSIVE_PAGE,
   hashMember,
@@ -69,11 +76,11 @@ export interface CollectionType {
   readonly persistsWhenEmpty?: boolean;
 }
 
-const TOO_LONG = err(`a member and its value are at most ${VALUE_BYTES_MAX} bytes long together`);
-
-/** Rejects an element that exceeds the maximum size. */
-export function checkElementSize(member: Uint8Array, value: Uint8Array): void {
-  if (member.length + value.length > VALUE_BYTES_MAX) throw new ReplyError(TOO_LONG);
+/** Rejects an element that exceeds the maximum size at this format level. */
+export function checkElementSize(level: Level, member: Uint8Array, value: Uint8Array): void {
+  const bytesMax = level >= LEVEL_3 ? ELEMENT_BYTES_MAX : VALUE_BYTES_MAX;
+  if (member.length + value.length > bytesMax)
+    throw new ReplyError(err(`a member and its value are at most ${bytesMax} bytes long together`));
 }
 
 const NO_VALUES: readonly Collection[] = [];
@@ -126,7 +133,7 @@ export class Collection {
 
   /** Inserts a member. Call it after a `seek` that did not find the member. */
   insert(member: Uint8Array, value: Uint8Array, tree: Tree = this.tree): void {
-    checkElementSize(member, value);
+    checkElementSize(this.context.level, member, value);
     tree.insert(this.hash(member), member, value);
   }
 

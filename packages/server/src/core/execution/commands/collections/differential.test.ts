@@ -1,5 +1,6 @@
 import fc from "fast-check";
 import { afterAll, beforeAll, describe, test } from "vitest";
+import { PAGING, type Paging } from "../../../base/index.ts";
 import { compareOnWire, compareValues } from "../testing/as-redis.ts";
 import { type Command, sequenceOf } from "../testing/random-commands.ts";
 import { groupsOfConsumers, streams } from "../testing/random-streams.ts";
@@ -25,6 +26,9 @@ if (newer === undefined)
 
 const SEQUENCES = Number(process.env["SEQUENCES"] ?? 60);
 
+/** With these sizes, every long element has several overflow pages. */
+const SPLIT: Paging = { ...PAGING, rowBytesMax: 128 };
+
 type Family = readonly [name: string, sequences: fc.Arbitrary<readonly Command[]>];
 
 /** Defines the tests that compare each family with a server, in RESP2 and RESP3. */
@@ -44,7 +48,9 @@ function compareWith(program: string, families: readonly Family[], picked: reado
 
   test.each(families)("%s", async (_family, sequences) => {
     await fc.assert(
-      fc.asyncProperty(sequences, (commands) => compareValues(server, commands)),
+      fc.asyncProperty(sequences, (commands) =>
+        compareValues(server, commands, commands.length % 2 === 0 ? PAGING : SPLIT),
+      ),
       { numRuns: SEQUENCES },
     );
   });

@@ -173,7 +173,7 @@ export class Hash extends Collection {
     this.isChanged = true;
     const bytes = encodeField(value, expiresAtMs);
     if (!exists) return this.insert(field, bytes);
-    checkElementSize(field, bytes);
+    checkElementSize(this.context.level, field, bytes);
     this.tree.replace(bytes);
   }
 

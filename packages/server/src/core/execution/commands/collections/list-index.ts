@@ -102,7 +102,7 @@ function setAt(context: CommandContext, slot: Slot, args: Args): Reply {
   if (list === undefined) throw new ReplyError(NO_SUCH_KEY);
   const index = absolute(parseInteger(arg(args, 1)), list.tree.count);
   if (index < 0 || index >= list.tree.count) throw new ReplyError(OUT_OF_RANGE);
-  checkElementSize(EMPTY_BYTES, arg(args, 2));
+  checkElementSize(context.level, EMPTY_BYTES, arg(args, 2));
   list.tree.seekAt(index);
   list.tree.replace(arg(args, 2));
   list.save();

@@ -34,8 +34,8 @@ export type Side = "left" | "right";
 
 const COUNT_POSITIVE = err("count should be greater than 0");
 
-export function insertAt({ tree }: Collection, index: number, element: Uint8Array): void {
-  checkElementSize(EMPTY_BYTES, element);
+export function insertAt({ context, tree }: Collection, index: number, element: Uint8Array): void {
+  checkElementSize(context.level, EMPTY_BYTES, element);
   tree.seekAt(index);
   tree.insert(EMPTY_BYTES, EMPTY_BYTES, element);
 }

@@ -1,4 +1,4 @@
-import { assert, ByteReader, ByteWriter, compareBytes, EMPTY_BYTES } from "../../../base/index.ts";
+import { assert, ByteReader, ByteWriter, compareBytes, EMPTY_BYTES, LEVEL_2 } from "../../../base/index.ts";
 import { ElementBatch, type Tree } from "../../../storage/btree/index.ts";
 import { checkElementSize } from "../collections/collection.ts";
 import { type EntryId, ID_BYTES, ID_MAX, ID_ZERO } from "./id.ts";
@@ -78,7 +78,8 @@ function rankOf(tree: Tree, tail: Uint8Array): number {
 function set(tree: Tree, tail: Uint8Array, value: Uint8Array): void {
   if (tree.seek(EMPTY_BYTES, tail)) tree.replace(value);
   else {
-    checkElementSize(tail, value);
+    // The names of groups and consumers have the same limit at every format level.
+    checkElementSize(LEVEL_2, tail, value);
     tree.insert(EMPTY_BYTES, tail, value);
   }
 }

@@ -163,7 +163,7 @@ export class Stream {
   }
 
   append(id: EntryId, fields: Uint8Array): void {
-    checkElementSize(EMPTY_BYTES, fields);
+    checkElementSize(this.value.context.level, EMPTY_BYTES, fields);
     this.entries.seekAt(this.entries.count);
     this.entries.insert(id, EMPTY_BYTES, fields);
     this.lastId = id;

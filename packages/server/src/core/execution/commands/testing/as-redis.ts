@@ -1,4 +1,5 @@
 import { expect } from "vitest";
+import { PAGING, type Paging } from "../../../base/index.ts";
 import { NOT_RESIDENT } from "../index.ts";
 import type { Command } from "./random-commands.ts";
 import { inRedisWords, type RedisOracle } from "./redis.ts";
@@ -85,8 +86,13 @@ async function askAll<T>(commands: readonly Command[], ask: (command: Command) =
  * Sends the same commands to Redis and sherd and compares every reply and error text. Also checks that no page has
  * leaked.
  */
-export async function compareValues(redis: RedisOracle, commands: readonly Command[]): Promise<void> {
+export async function compareValues(
+  redis: RedisOracle,
+  commands: readonly Command[],
+  paging: Paging = PAGING,
+): Promise<void> {
   const rows = new Rows();
+  rows.pages.paging = paging;
   rows.nowMs = Date.now();
   await redis.asker.ask(["flushall"]);
   const answers = await askAll(commands, (command) => redis.asker.ask(command));

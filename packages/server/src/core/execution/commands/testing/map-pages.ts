@@ -1,4 +1,4 @@
-import type { Slot } from "../../../base/index.ts";
+import { PAGING, type Paging, type Slot } from "../../../base/index.ts";
 import { type PageEdit, pagesBelow, type UnlinkedPage } from "../../../storage/btree/index.ts";
 import type { CollectionPages } from "../index.ts";
 
@@ -12,7 +12,12 @@ export class MapPages implements CollectionPages {
   readonly absent: Set<string> = new Set();
   readonly seeds: readonly [number, number] = [3, 4];
   #values = 0;
+  paging: Paging = PAGING;
   #draws = 0;
+
+  charge(): boolean {
+    return true;
+  }
 
   page(_slot: Slot, valueId: number, page: number): Uint8Array | undefined {
     const name = `${valueId}:${page}`;

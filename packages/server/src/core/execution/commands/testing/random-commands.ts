@@ -108,7 +108,7 @@ export const keys: fc.Arbitrary<Command> = fc.oneof(
 
 const offset = fc.oneof(
   fc.nat(70).map(String),
-  fc.constantFrom(..."-1|01||x|67108863|67108864|9223372036854775807".split("|")),
+  fc.constantFrom(..."-1|01||x|4294967296|9223372036854775807".split("|")),
 );
 const position = fc.integer({ min: -80, max: 80 }).map(String);
 const bits = fc.oneof(
@@ -145,7 +145,7 @@ const fieldType = fc.oneof(
 const fieldOffset = fc.oneof(
   { weight: 6, arbitrary: fc.tuple(fc.constantFrom("", "#"), fc.nat(20)).map(([hash, at]) => hash + at) },
   { weight: 6, arbitrary: fc.nat(70).map(String) },
-  words("-1 # #x x 67108864 #67108864"),
+  words("-1 # #x x 4294967296 #4294967296"),
 );
 /**
  * Redis computes a value's distance from the field's bounds in 64 bits. That overflows for a SET near -2^63, and SAT

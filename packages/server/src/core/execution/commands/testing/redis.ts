@@ -4,7 +4,7 @@ import { createConnection, type Socket } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { encodeCommand, RespError, RespReplyParser, type RespValue } from "@sherd/client/protocol";
-import { latin1, latin1Bytes, VALUE_BYTES_MAX } from "../../../base/index.ts";
+import { latin1, latin1Bytes } from "../../../base/index.ts";
 
 /** Returns the version of the installed Redis 7, or undefined if there is none. */
 export function redisVersion(): string | undefined {
@@ -82,7 +82,7 @@ export class RedisOracle {
   static async start(program = "redis-server"): Promise<RedisOracle> {
     const folder = mkdtempSync(join(tmpdir(), "sherd-redis-"));
     const path = join(folder, "socket");
-    const options = { port: 0, unixsocket: path, save: "", appendonly: "no", "proto-max-bulk-len": VALUE_BYTES_MAX };
+    const options = { port: 0, unixsocket: path, save: "", appendonly: "no" };
     const args = Object.entries(options).flatMap(([name, value]) => [`--${name}`, String(value)]);
     const process = spawn(program, args, { cwd: folder, stdio: ["ignore", "pipe", "inherit"] });
     await new Promise<void>((resolve, reject) => {
@@ -112,7 +112,7 @@ export class RedisOracle {
 
 /** Rewrites an error in which sherd names a number of bytes into Redis' wording, which names its setting. */
 export const inRedisWords = (answer: string): string =>
-  answer.replace(/(exceeds (?:maximum allowed size \()?)8388608 bytes(?:;.*)?/, "$1proto-max-bulk-len");
+  answer.replace(/(exceeds (?:maximum allowed size \()?)(?:8388608|536870912) bytes(?:;.*)?/, "$1proto-max-bulk-len");
 
 function shownValue(value: RespValue): string {
   if (value === null) return "(nil)";

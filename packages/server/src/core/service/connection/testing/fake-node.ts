@@ -108,7 +108,7 @@ export class FakeNode implements NodeApi {
     admission: this.admission,
     shardOf: (slot) => this.shardOf(slot),
     replicaOf: () => ({
-      stateMachine: { keyspace: { lengthOf: (_slot, key) => this.rows.get(latin1(key))?.payload.length } },
+      stateMachine: { level: 2, keyspace: { lengthOf: (_slot, key) => this.rows.get(latin1(key))?.payload.length } },
     }),
   });
   /** Each command counts as its own log entry. */
