@@ -12,6 +12,9 @@ const GARBAGE_BYTES_MAX = 512 * MIB;
 /** The row cache keeps this much under any pressure, so that hot keys do not go to the engine. */
 const ROW_CACHE_BYTES_MIN = 16 * MIB;
 
+/** A collection is forced when the row cache has lost half of its size and at least this much, as after FLUSHALL. */
+const RELEASED_BYTES_MIN = 32 * MIB;
+
 /** The users of memory that the controller watches. */
 export interface MemoryUsers {
   readonly heap: Heap;
@@ -44,6 +47,8 @@ export class MemoryController implements BudgetUse {
   #hasJustCollected = false;
   /** The smallest size of the heap since the last forced collection. */
   #lowBytes = 0;
+  /** The largest size of the row cache since then. */
+  #cachePeakBytes = 0;
 
   constructor(budget: MemoryBudget, users: MemoryUsers) {
     this.#budget = budget;
@@ -71,9 +76,13 @@ export class MemoryController implements BudgetUse {
       users.limitRowCache(limit);
     }
     this.#lowBytes = this.#hasJustCollected ? heapBytes : Math.min(this.#lowBytes, heapBytes);
+    this.#cachePeakBytes = Math.max(this.#cachePeakBytes, rows.cacheBytes);
     // A collection is pointless unless the heap has grown since the last one.
-    this.#hasJustCollected = heapBytes > heapBytesMax && heapBytes - this.#lowBytes >= this.#garbageBytes / 2;
+    const isOver = heapBytes > heapBytesMax && heapBytes - this.#lowBytes >= this.#garbageBytes / 2;
+    const hasReleased = this.#cachePeakBytes - rows.cacheBytes >= Math.max(RELEASED_BYTES_MIN, rows.cacheBytes);
+    this.#hasJustCollected = isOver || hasReleased;
     if (!this.#hasJustCollected) return;
+    this.#cachePeakBytes = rows.cacheBytes;
     this.forcedCollections += 1;
     users.heap.collect();
   }

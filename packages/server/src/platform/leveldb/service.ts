@@ -36,6 +36,7 @@ export class Service {
     this.#reply = reply;
   }
 
+  /** The bytes of a piece are copied during the call. */
   take(request: Request): void {
     if (request.kind === "piece") this.#piecesOf(request.batch).push(this.#database.stage(request.bytes));
     else if (request.kind === "write" || request.kind === "settle" || request.kind === "close")

@@ -1,6 +1,6 @@
 /** The thread that runs LevelDB. All of its work runs on one stack: background work yields to requests. */
 
-import { type MessagePort, receiveMessageOnPort, workerData } from "node:worker_threads";
+import { MessageChannel, type MessagePort, receiveMessageOnPort, workerData } from "node:worker_threads";
 import { DISK_CHECK_MS, SherdError } from "../../core/base/index.ts";
 import { type BlockingChannel, postBlockingReply } from "./blocking-replies.ts";
 import { compactionPolicyFor } from "./compaction-policy.ts";
@@ -37,6 +37,14 @@ const RECLAIM_FREE_BYTES_MIN = 1 << 20;
 let reclaimAtMs = performance.now() + reclaimAfterMs;
 let service: Service | undefined;
 
+/**
+ * A buffer that is transferred to a closed port is freed at once. V8 would let 32 MiB of unused buffers pile up before
+ * it collected them, and the C library would keep that memory for this thread.
+ */
+const closedPort = new MessageChannel().port1;
+closedPort.close();
+const free = (bytes: Uint8Array): void => closedPort.postMessage(undefined, [bytes.buffer as ArrayBuffer]);
+
 function serve(): void {
   sleeper.look();
   if (service === undefined) return;
@@ -44,6 +52,7 @@ function serve(): void {
     const request = got.message as Request;
     if (request.kind === "write") reclaimAtMs = performance.now() + reclaimAfterMs;
     service.take(request);
+    if (request.kind === "piece") free(request.bytes);
   }
   service.serve();
   publishMemoryBytes(shared, database.memoryBytes);
