@@ -3,8 +3,10 @@
 // Measures the CPU cost of connection handling per command, from request bytes to reply bytes. The "constant" node
 // gives every command the same reply, which isolates the connection code. The "map" node runs the commands on a Map,
 // which adds the cost of the commands and their rows.
+
 import { encodeCommand } from "@sherd/client/protocol";
 import { groupId, LEVEL_NEWEST, nodeId } from "sherd/core/base";
+import { ReplyMemory } from "sherd/core/execution/admission";
 import { type CommandContext, OK, type Reply } from "sherd/core/execution/commands";
 import type { NodeApi, Request } from "sherd/core/node";
 import type { ServerInfo } from "sherd/core/service/admin";
@@ -72,7 +74,7 @@ class FakeNode {
         if (this.#kind.deferred) this.#waiting.push(request);
         else this.#run(request);
       },
-      admission: { run: (_turn, work) => work(), begin: () => true, end: () => {} },
+      admission: { run: (_turn, work) => work(), replies: new ReplyMemory(), begin: () => true, end: () => {} },
       costOf: () => 0,
       status: () => undefined as never,
       nowMs: 0,

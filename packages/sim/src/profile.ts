@@ -1,5 +1,5 @@
 import type { Paging } from "sherd/core/base";
-import { ROW_WORK_BYTES } from "sherd/core/execution/admission";
+import { LARGE_REPLY_LIMITS, type LargeReplyLimits, ROW_WORK_BYTES } from "sherd/core/execution/admission";
 import { CLIENT_SESSION_LIMITS, type ClientSessionLimits } from "sherd/core/execution/state-machine";
 import type { EngineKind } from "./engine/index.ts";
 import type { FaultPlan } from "./faults/index.ts";
@@ -83,7 +83,22 @@ export function drawProfile(random: Random, name = "default"): Profile {
     longValueBytes: 2 * KIB,
     longValueProbability: compacting ? 0.7 : random.pick([0.05, 0.4]),
   };
-  return keepOutside(random.stream("kept"), kind.tight === true ? tighten(random, profile) : profile);
+  const drawn = keepOutside(random.stream("kept"), kind.tight === true ? tighten(random, profile) : profile);
+  return { ...drawn, sizes: { ...drawn.sizes, replies: drawReplyLimits(random.stream("large replies")) } };
+}
+
+/** In half of the runs, a reply with a long value is large, and is sent and stored in pieces. */
+function drawReplyLimits(random: Random): LargeReplyLimits {
+  if (random.chance(0.5)) return LARGE_REPLY_LIMITS;
+  return {
+    ...LARGE_REPLY_LIMITS,
+    // No error may be large.
+    largeBytes: random.pick([400, 1_000]),
+    pieceBytes: random.pick([200, 700]),
+    keptBytesMax: random.pick([3, 100]) * KIB,
+    keptMs: random.pick([2_000, 300_000]),
+    memoryBytesMax: random.pick([1, 100]) * KIB,
+  };
 }
 
 /** In half of the runs, small entries also take the zero-copy path through the Raft core and the WAL. */

@@ -68,8 +68,8 @@ const BULK_BYTES_MAX = 512 * 1024 * 1024;
  * exhaust memory.
  */
 const DEPTH_MAX = 32;
-/** Maximum number of elements in one aggregate. */
-const ITEMS_MAX = 16 * 1024 * 1024;
+/** Maximum number of elements in one aggregate. The largest reply of a node has 19 million. */
+const ITEMS_MAX = 32 * 1024 * 1024;
 
 const CR = 0x0d;
 const LF = 0x0a;

@@ -11,6 +11,7 @@ import {
 } from "../core/base/index.ts";
 import type { Disk, Engine, Env } from "../core/env/index.ts";
 import { hasPasswords } from "../core/execution/acl/index.ts";
+import { replyLimitsFor } from "../core/execution/admission/index.ts";
 import { commandByOpcode } from "../core/execution/commands/index.ts";
 import { ScriptEngine } from "../core/execution/scripting/index.ts";
 import { type Node, openNode, TickClock } from "../core/node/index.ts";
@@ -243,6 +244,7 @@ async function openNodeOn(
         levels: config.levels,
         map: parts.map,
         commandOf: commandByOpcode,
+        shardLimits: { replies: replyLimitsFor(config.budget) },
         scripts: new ScriptEngine(
           (file) => readFileSync(new URL(file, WASM_FOLDER)),
           (bytes) => env.latin1(bytes),

@@ -6,6 +6,7 @@ import { USUAL } from "./command-names.ts";
 import { allDatabasesFlushed, slotOfFirstKey, swapsForgotten } from "./database-bugs.ts";
 import { expiryByLocalClock, getexByLocalClock } from "./expiry-bugs.ts";
 import { expiryIndexLost, scanSkips, ttlCountStale } from "./keyspace-bugs.ts";
+import { largeReplyBugs } from "./large-reply-bugs.ts";
 import { level3Bugs } from "./level-3-bugs.ts";
 import { levelMarkerUnsaved, levelOfNode } from "./level-bugs.ts";
 import { rowBetweenPages, sessionsKept } from "./limit-bugs.ts";
@@ -350,6 +351,7 @@ export const bugs: readonly Bug[] = [
   },
   ...valueBugs,
   ...level3Bugs,
+  ...largeReplyBugs,
   {
     name: "transaction-half-done",
     what: "a transaction is applied only in part",

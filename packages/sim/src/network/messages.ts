@@ -45,8 +45,11 @@ export function faultyLinks(
         links.send(to, message);
       }
     },
-    // No faults here, because the entries of simulated runs are too small to be sent in parts.
-    sendParts: (to, parts) => links.sendParts(to, parts),
+    sendParts(to, parts) {
+      const isPiece = parts[0]?.[0] === MessageTag.replyPiece;
+      if (isPiece && random.chance(network.options.lossProbability)) world.coverage.count("message lost");
+      else links.sendParts(to, parts);
+    },
     flush: () => links.flush(),
     queuedBytes: (node) => links.queuedBytes(node),
     isUp: (node) => links.isUp(node),

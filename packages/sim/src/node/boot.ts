@@ -203,6 +203,7 @@ export class Boot {
           clientSessions: sizes.clientSessions,
           command: sizes.command,
           paging: sizes.paging,
+          replies: sizes.replies,
           clockCheckBytes: sizes.clockCheckBytes,
           warmedFromKeys: 0,
         },

@@ -1,6 +1,6 @@
 import { createHash } from "node:crypto";
 import { assert, LEVEL_NEWEST, type Level, type Paging, SherdError } from "sherd/core/base";
-import type { AdmissionLimits } from "sherd/core/execution/admission";
+import type { AdmissionLimits, LargeReplyLimits } from "sherd/core/execution/admission";
 import type { ScriptEngine } from "sherd/core/execution/scripting";
 import type { ClientSessionLimits, CommandLimits, SessionLimits } from "sherd/core/execution/state-machine";
 import type { Node } from "sherd/core/node";
@@ -36,6 +36,7 @@ export interface Sizes {
   readonly admission?: AdmissionLimits;
   readonly command?: CommandLimits;
   readonly paging?: Paging;
+  readonly replies?: LargeReplyLimits;
   /** The amount of work after which a replica that applies an entry checks whether its time slice is over. */
   readonly clockCheckBytes?: number;
   /** The maximum number of rows that one read of an engine snapshot returns. */

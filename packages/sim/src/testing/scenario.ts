@@ -3,7 +3,7 @@ import { type LevelMarks, NEW_MARKS } from "sherd/core/replication/cluster";
 import type { LogOptions } from "sherd/core/storage/wal";
 import type { Operation } from "../checkers/index.ts";
 import { Cluster } from "../cluster.ts";
-import type { Sabotage, SimHost } from "../node/index.ts";
+import type { Sabotage, SimHost, Sizes } from "../node/index.ts";
 import { call, judge } from "../workload/index.ts";
 import { World } from "../world/index.ts";
 
@@ -15,8 +15,15 @@ export class Scenario {
   readonly cluster: Cluster;
   readonly group: GroupId = groupId(1);
 
-  /** `log` overrides the WAL's default limits, which are too large for a scenario to reach. */
-  constructor(seed: bigint, sabotage?: Sabotage, log: LogOptions = {}, spares = 0, newMarks: LevelMarks = NEW_MARKS) {
+  /** `log` and `limits` override the default limits, which are too large for a scenario to reach. */
+  constructor(
+    seed: bigint,
+    sabotage?: Sabotage,
+    log: LogOptions = {},
+    spares = 0,
+    newMarks: LevelMarks = NEW_MARKS,
+    limits: Partial<Sizes> = {},
+  ) {
     this.world = new World(seed);
     this.cluster = new Cluster(this.world, {
       nodes: 3,
@@ -32,6 +39,7 @@ export class Scenario {
       sizes: {
         log: { directory: "log", segmentBytes: 512 * KIB, frameBytesMax: 256 * KIB, ...log },
         store: { cacheBytesMax: 1024 * KIB },
+        ...limits,
       },
       diskWriteMs: [0.1, 1],
       engineMs: [0.02, 1],

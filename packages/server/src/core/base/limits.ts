@@ -15,6 +15,13 @@ export const VALUE_BYTES_MAX: number = 8 * MIB;
  * frame (PEER_FRAME_BYTES_MAX is twice this size), and is buffered until the client reads it.
  */
 export const REPLY_BYTES_MAX: number = 16 * MIB;
+/**
+ * Replaces REPLY_BYTES_MAX from format level 3 on. Each element counts 32 bytes more than its length, so this is 512 MiB
+ * in two million elements.
+ */
+export const REPLY_BYTES_LEVEL_3_MAX: number = 576 * MIB;
+/** The maximum number of elements in a reply that has an object for each of them, unlike that of HGETALL or LRANGE. */
+export const REPLY_OBJECTS_MAX: number = 2_500_000;
 /** The maximum total size of the sources of one BITOP, which every replica combines without yielding. */
 export const BITOP_BYTES_MAX: number = 4 * VALUE_BYTES_MAX;
 /**

@@ -46,7 +46,7 @@ export interface NodeApi {
    */
   execute(request: Request): void;
   /** Admission control. The caller must be admitted before it does expensive work or executes an expensive write. */
-  readonly admission: Pick<AdmissionControl, "run" | "begin" | "end">;
+  readonly admission: Pick<AdmissionControl, "run" | "begin" | "end" | "replies">;
   /** Estimates the bytes that a write makes each replica read or copy beyond its arguments, or 0 if it is cheap. */
   costOf(request: Request): number;
   /**

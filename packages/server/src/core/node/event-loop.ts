@@ -130,6 +130,7 @@ export class EventLoop {
     this.#deps.upgrade.tick();
     requests.tick();
     admission.foregroundLoad.tick(nowMs);
+    admission.replies.tick(nowMs);
     this.#ticks.notifyListeners(nowMs);
     if (count % HINT_TICKS === 0) {
       hints.send();

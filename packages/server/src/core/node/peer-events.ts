@@ -106,7 +106,11 @@ export class PeerEvents implements PeerLinksHandler {
       case MessageTag.forward:
         return deps.requests.onForward(from, message.forward);
       case MessageTag.forwardReply:
-        return deps.requests.onReply(message.reply);
+        return deps.requests.onReply(from, message.reply);
+      case MessageTag.replyPull:
+        return deps.requests.replySender.onPull(from, message.pull);
+      case MessageTag.replyPiece:
+        return deps.requests.replyReceiver.onPiece(from, message.piece);
       case MessageTag.hints:
         deps.map.peerHas(from, message.hints.mapVersion);
         deps.upgrade.heard(from, message.hints.levels);

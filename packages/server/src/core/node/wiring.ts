@@ -6,7 +6,7 @@ import {
   RateLimitedLog,
   type Slot,
 } from "../base/index.ts";
-import { AdmissionControl } from "../execution/admission/index.ts";
+import { AdmissionControl, ReplyMemory } from "../execution/admission/index.ts";
 import type { CommandSpec } from "../execution/commands/index.ts";
 import { LeaderHints, Leadership } from "../replication/leadership/index.ts";
 import type { Replica } from "../replication/replica/index.ts";
@@ -65,7 +65,8 @@ export function wireNode(options: NodeOptions): NodeComponents {
   const replicas = new Map<GroupId, Replica>();
   const persists = new Map<GroupId, PersistQueue>();
   const warnings = new RateLimitedLog(env);
-  const admission = new AdmissionControl({ env, store }, options.admissionLimits);
+  const replyMemory = new ReplyMemory(options.shardLimits?.replies);
+  const admission = new AdmissionControl({ env, store }, options.admissionLimits, replyMemory);
   const numbers = new UniqueNumbers(self.bootCounter);
   const base = {
     self: self.id,

@@ -1,12 +1,13 @@
 import { type ServerUnaryCall, status } from "@grpc/grpc-js";
 import type { Access, User } from "../../core/execution/acl/index.ts";
-import type { CommandSpec, Reply } from "../../core/execution/commands/index.ts";
+import { type CommandSpec, errorReply, INDETERMINATE, type Reply } from "../../core/execution/commands/index.ts";
 import type { NodeApi } from "../../core/node/index.ts";
 import { userFor } from "../credentials.ts";
 import { authFailureStatus } from "./auth-failure-status.ts";
 import { DeadlineCall, type Work } from "./call.ts";
 import { type Command, CommandWork } from "./command-work.ts";
 import { InFlightLimit } from "./inflight.ts";
+import { type ClosingCall, LargeReplies } from "./large-replies.ts";
 import { DEADLINE_MS_DEFAULT, DEADLINE_MS_MAX, INFLIGHT_DEFAULT } from "./limits.ts";
 
 export interface CallOptions {
@@ -31,7 +32,7 @@ export interface FinishedCall {
 }
 
 /** The members that unary and streaming calls have in common. */
-export type AnyCall = Pick<ServerUnaryCall<unknown, unknown>, "metadata" | "getPeer" | "getDeadline">;
+export type AnyCall = Pick<ServerUnaryCall<unknown, unknown>, "metadata" | "getPeer" | "getDeadline"> & ClosingCall;
 
 /** The reason why a call was rejected before it started. */
 export interface Refusal {
@@ -52,6 +53,7 @@ export class Calls {
   readonly #options: CallOptions;
   readonly #commandWork: CommandWork;
   readonly #inflight: InFlightLimit;
+  readonly #largeReplies: LargeReplies = new LargeReplies();
 
   constructor(node: NodeApi, options: CallOptions) {
     this.#node = node;
@@ -93,7 +95,14 @@ export class Calls {
       return undefined;
     }
     return new DeadlineCall(work, this.#inflight, this.timeoutOf(call), {
-      reply: (reply) => receiver.reply(reply, true),
+      reply: (reply) => {
+        const why = this.#largeReplies.refusalOf(call, reply);
+        if (why === undefined) receiver.reply(reply, true);
+        // Clients retry RESOURCE_EXHAUSTED, because it says that nothing was done.
+        else if (work.isWrite)
+          receiver.reply(errorReply(INDETERMINATE.kind, `the command took effect, but ${why}`), true);
+        else receiver.refuse({ code: status.RESOURCE_EXHAUSTED, details: why });
+      },
       exhausted: (details) => receiver.refuse({ code: status.RESOURCE_EXHAUSTED, details }),
       refusal,
     });

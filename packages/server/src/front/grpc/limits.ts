@@ -45,6 +45,14 @@ export const PARTIAL_SMALL_BYTES_MAX: number = 64 * MIB;
 /** The memory of one fragment of a message in addition to its bytes. A fragment may be a single byte. */
 export const FRAGMENT_OVERHEAD_BYTES = 512;
 
+/** The maximum size of a reply, as measured by `replyBytes`. The largest value that one command can write fits. */
+export const SEND_BYTES_MAX: number = 144 * MIB;
+/** The maximum number of elements in a reply. Encoding them blocks the node. */
+export const REPLY_ELEMENTS_MAX = 524_288;
+/** Replies of this size or more may be sent only while the others of them take less than LARGE_REPLIES_BYTES_MAX. */
+export const LARGE_REPLY_BYTES_MIN: number = 16 * MIB;
+export const LARGE_REPLIES_BYTES_MAX: number = 256 * MIB;
+
 /** The maximum number of operations in a batch. */
 export const BATCH_OPERATIONS_MAX = 1_000;
 /** The maximum number of a batch's operations in flight, which equals the number of calls on one connection. */

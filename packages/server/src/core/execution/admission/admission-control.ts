@@ -2,6 +2,7 @@ import { mark } from "../../base/index.ts";
 import { FairQueue, type ScheduledWork } from "./fair-queue.ts";
 import { ForegroundLoad } from "./foreground-load.ts";
 import { ADMISSION_LIMITS, type AdmissionLimits, COOLDOWN_FACTOR, LONG_WORK_MS, TIME_SLICE_MS } from "./limits.ts";
+import { ReplyMemory } from "./reply-memory.ts";
 
 /** Converts estimated cost to time. See the measurements in `limits.ts`. */
 const MS_PER_BYTE = 0.5e-6;
@@ -25,6 +26,7 @@ export interface AdmissionDependencies {
 export class AdmissionControl {
   readonly limits: AdmissionLimits;
   readonly foregroundLoad: ForegroundLoad = new ForegroundLoad();
+  readonly replies: ReplyMemory;
   readonly #deps: AdmissionDependencies;
   readonly #queue: FairQueue = new FairQueue();
   /** The work that holds the current time slice, until it calls `run` or `begin`. */
@@ -43,7 +45,12 @@ export class AdmissionControl {
    */
   #flushed = false;
 
-  constructor(deps: AdmissionDependencies, limits: AdmissionLimits = ADMISSION_LIMITS) {
+  constructor(
+    deps: AdmissionDependencies,
+    limits: AdmissionLimits = ADMISSION_LIMITS,
+    replies: ReplyMemory = new ReplyMemory(),
+  ) {
+    this.replies = replies;
     this.#deps = deps;
     this.limits = limits;
   }

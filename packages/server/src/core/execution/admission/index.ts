@@ -14,4 +14,5 @@ export { AdmissionControl, type AdmissionDependencies } from "./admission-contro
 export type { ScheduledWork } from "./fair-queue.ts";
 export { ForegroundLoad } from "./foreground-load.ts";
 export * from "./limits.ts";
+export * from "./reply-memory.ts";
 export { WorkMeter } from "./work-meter.ts";

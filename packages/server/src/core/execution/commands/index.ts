@@ -50,8 +50,22 @@ export { monitorLine, ScriptCalls, scriptCallsOf, withScriptCalls } from "./moni
 export { movedReply } from "./moved-reply.ts";
 export { AsyncReply, type NodeHandler, type NodeHandlers } from "./node-handler.ts";
 export { Overlay } from "./overlay.ts";
-export { Packed } from "./packed.ts";
-export { array, bulk, bulkText, integer, mapOf, replyBytes, verbatim } from "./replies.ts";
+export { Packed, PackedEntries, PackedItems } from "./packed.ts";
+export {
+  type Aggregate,
+  array,
+  bulk,
+  bulkText,
+  flatItemsOf,
+  integer,
+  isAggregate,
+  itemCountOf,
+  mapOf,
+  objectCountOf,
+  replyBytes,
+  verbatim,
+} from "./replies.ts";
+export { REPLY_MEMORY_FULL, replyOverBudget } from "./reply-errors.ts";
 export {
   argumentTooLong,
   commandTooLong,

@@ -1,4 +1,4 @@
-import { assert, concatBytes, latin1 } from "../../base/index.ts";
+import { assert, latin1 } from "../../base/index.ts";
 import { NIL, NIL_ARRAY, type Reply } from "./types.ts";
 
 /**
@@ -26,9 +26,21 @@ export abstract class Packed {
     this.weight = weight;
   }
 
+  /** All bytes of the items, in order. */
+  get chunks(): readonly Uint8Array[] {
+    return [...this.before, this.bytes];
+  }
+
+  /** Decodes the items one at a time. Keys and values alternate. */
+  *flatItems(): Generator<Reply, void> {
+    const decoder = new PackedDecoder(this.chunks);
+    const hasScores = this.type === "pairs";
+    for (let at = 0; at < this.count; at += 1)
+      yield hasScores && at % 2 === 1 ? scoreIn(decoder.next()) : decoder.next();
+  }
+
   protected get unpacked(): Reply[] {
-    const bytes = this.before.length === 0 ? this.bytes : concatBytes([...this.before, this.bytes]);
-    return new PackedDecoder(bytes).items(this.count);
+    return new PackedDecoder(this.chunks).items(this.count);
   }
 }
 
@@ -101,31 +113,49 @@ const MINUS = 0x2d;
 const CR = 0x0d;
 const ZERO = 0x30;
 
-/** Decodes the subset of RESP that the packer writes: bulk strings, nulls, and arrays of these. */
+/**
+ * Decodes the subset of RESP that the packer writes: bulk strings, nulls, and arrays of these. A chunk may end only
+ * before a header, or before or after the bytes of a bulk string.
+ */
 class PackedDecoder {
-  readonly #bytes: Uint8Array;
+  readonly #chunks: readonly Uint8Array[];
+  #chunk = 0;
+  #bytes: Uint8Array;
   #at = 0;
 
-  constructor(bytes: Uint8Array) {
-    this.#bytes = bytes;
+  constructor(chunks: readonly Uint8Array[]) {
+    this.#chunks = chunks;
+    this.#bytes = chunks[0] as Uint8Array;
   }
 
   items(count: number): Reply[] {
     const items: Reply[] = [];
-    for (let left = count; left > 0; left -= 1) items.push(this.#next());
+    for (let left = count; left > 0; left -= 1) items.push(this.next());
     return items;
   }
 
-  #next(): Reply {
+  next(): Reply {
+    this.#skipFinishedChunk();
     const type = this.#bytes[this.#at];
     assert(type === DOLLAR || type === STAR, "a packed reply contains only bulk strings and arrays");
     this.#at += 1;
     const length = this.#number();
     if (length < 0) return type === STAR ? NIL_ARRAY : NIL;
     if (type === STAR) return { type: "array", items: this.items(length) };
-    const from = this.#at;
-    this.#at += length + 2;
-    return { type: "bulk", bytes: this.#bytes.subarray(from, from + length) };
+    this.#skipFinishedChunk();
+    const bytes = this.#bytes.subarray(this.#at, this.#at + length);
+    this.#at += length;
+    this.#skipFinishedChunk();
+    this.#at += 2;
+    return { type: "bulk", bytes };
+  }
+
+  #skipFinishedChunk(): void {
+    if (this.#at < this.#bytes.length) return;
+    this.#chunk += 1;
+    assert(this.#chunk < this.#chunks.length, "a packed reply has as many items as it says");
+    this.#bytes = this.#chunks[this.#chunk] as Uint8Array;
+    this.#at = 0;
   }
 
   /** Reads a length up to the end of its line. Returns -1 for a null. */

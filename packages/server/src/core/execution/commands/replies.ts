@@ -43,3 +43,40 @@ export function replyBytes(reply: Reply): number {
       return REPLY_OVERHEAD_BYTES;
   }
 }
+
+/** A reply that consists of other replies, and that a shard may return. */
+export type Aggregate = Extract<Reply, { readonly type: "array" | "set" | "map" | "pairs" | "named" }>;
+
+export const isAggregate = (reply: Reply): reply is Aggregate =>
+  reply.type === "array" ||
+  reply.type === "set" ||
+  reply.type === "map" ||
+  reply.type === "pairs" ||
+  reply.type === "named";
+
+/** The number of items of an aggregate. A key and its value count as two. */
+export function itemCountOf(reply: Aggregate): number {
+  if (reply instanceof Packed) return reply.count;
+  return "items" in reply ? reply.items.length : 2 * reply.entries.length;
+}
+
+/** The items of an aggregate, in which keys and values alternate. A packed reply is decoded only as far as it is read. */
+export function flatItemsOf(reply: Aggregate): Iterable<Reply> {
+  if (reply instanceof Packed) return reply.flatItems();
+  return "items" in reply ? reply.items : flatEntries(reply.entries);
+}
+
+function* flatEntries(entries: readonly (readonly [Reply, Reply])[]): Generator<Reply, void> {
+  for (const [key, value] of entries) {
+    yield key;
+    yield value;
+  }
+}
+
+/** The number of objects that a reply consists of, which take about 140 bytes of heap each. A packed reply is one. */
+export function objectCountOf(reply: Reply): number {
+  if (reply instanceof Packed || !isAggregate(reply)) return 1;
+  let count = 1;
+  for (const item of flatItemsOf(reply)) count += objectCountOf(item);
+  return count;
+}

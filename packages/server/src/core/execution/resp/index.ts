@@ -9,6 +9,7 @@
  *
  * It does not: know about clients, sockets, or the meaning of commands.
  */
+export { ReplyStream } from "./reply-stream.ts";
 export { ReplyWriter, type RespVersion } from "./reply-writer.ts";
 export {
   type AuthState,

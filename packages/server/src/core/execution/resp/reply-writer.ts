@@ -1,5 +1,5 @@
 import { ByteWriter, digitsOf, putDigits, unreachable, utf8Bytes } from "../../base/index.ts";
-import { NIL, OK, ONE, Packed, type Reply, ZERO } from "../commands/index.ts";
+import { type Aggregate, NIL, OK, ONE, Packed, type Reply, ZERO } from "../commands/index.ts";
 
 const KIB = 1024;
 /**
@@ -92,11 +92,22 @@ export class ReplyWriter {
 
   #packed({ type, count, before, bytes }: Packed): void {
     if (bytes.length < REPLY_UNCOPIED_BYTES_MIN) this.#takePooledBuffer(bytes.length + HEAD_BYTES_MAX);
-    if (this.resp === 2 || type === "array") this.#head(STAR, count);
-    else if (type === "set") this.#head(TILDE, count);
-    else this.#head(PERCENT, count / 2);
+    this.aggregateHeader(type, count);
     for (const part of before) this.encoded(part);
     this.encoded(bytes);
+  }
+
+  /** Starts an aggregate of `count` items, in which a key and its value count as two. The caller adds the items. */
+  aggregateHeader(type: Aggregate["type"], count: number): void {
+    if (this.resp === 2) this.#head(STAR, type === "named" ? count / 2 : count);
+    else if (type === "array") this.#head(STAR, count);
+    else if (type === "set") this.#head(TILDE, count);
+    else this.#head(type === "pairs" ? STAR : PERCENT, count / 2);
+  }
+
+  /** Starts a bulk string. The caller adds its bytes and the line ending. */
+  bulkHeader(length: number): void {
+    this.#head(DOLLAR, length);
   }
 
   /** In RESP3, each member and its score form an array of their own, and the score is a double. */
@@ -214,7 +225,7 @@ export class ReplyWriter {
   }
 
   #largeBulk(bytes: Uint8Array): void {
-    this.#text(`$${bytes.length}\r\n`);
+    this.bulkHeader(bytes.length);
     this.#seal(bytes);
     this.#text("\r\n");
   }

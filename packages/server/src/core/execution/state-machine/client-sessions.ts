@@ -62,7 +62,7 @@ export const CLIENT_SESSION_LIMITS: ClientSessionLimits = {
 };
 
 /** Stored instead of a reply for which there is no room. A retry learns at least that the command has run. */
-const NOT_KEPT: Reply = errorReply(
+export const NOT_KEPT: Reply = errorReply(
   SESSION_ERROR.acknowledged,
   "the command took effect; its reply was too large to be kept",
 );

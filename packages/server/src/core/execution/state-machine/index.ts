@@ -60,8 +60,10 @@ export {
   operationTraits,
   RAISE_LEVEL,
   REFUSE,
+  RELEASE_REPLY,
   SESSION_OPEN,
   SWAP,
+  TAKE_REPLY,
   TIME,
   USERS,
 } from "./internal-commands.ts";
@@ -94,6 +96,7 @@ export { decodeLevel, encodeLevel, LevelState } from "./level-state.ts";
 export { newShardRows } from "./new-shard.ts";
 export { isKeyRead, Opcode } from "./opcodes.ts";
 export { decodeReply, encodeReply } from "./reply.ts";
+export { piecesOf, ReplyAssembler } from "./reply-pieces.ts";
 export { COMMAND_LIMITS, type CommandLimits } from "./row-context.ts";
 export {
   SESSION_ERROR,

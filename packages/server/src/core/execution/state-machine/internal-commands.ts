@@ -20,6 +20,8 @@ export const SESSION_OPEN: CommandSpec = internal("session.open", Opcode.session
 export const CLIENT_SESSION_OPEN: CommandSpec = internal("client-session.open", Opcode.sessionOpen, 0, 2);
 export const CLIENT_SESSION_CLOSE: CommandSpec = internal("client-session.close", Opcode.sessionClose, 0, 2);
 export const REFUSE: CommandSpec = internal("refuse", Opcode.refuse);
+export const TAKE_REPLY: CommandSpec = internal("reply.take", Opcode.takeReply, 0, 3);
+export const RELEASE_REPLY: CommandSpec = internal("reply.release", Opcode.releaseReply, 0, 3);
 export const ANNOUNCE: CommandSpec = internal("announce", Opcode.announce);
 export const USERS: CommandSpec = internal("users", Opcode.users);
 export const MEMBERS: CommandSpec = internal("members", Opcode.members, 0, 2);
@@ -74,6 +76,8 @@ const TRAITS: Readonly<Record<ShardOperation, OperationTraits>> = {
     return isSessionNumbers(args, 1) ? CLIENT_SESSION_OPEN : undefined;
   }),
   sessionClose: forwardable((args) => (isSessionNumbers(args, 2) ? CLIENT_SESSION_CLOSE : undefined)),
+  takeReply: forwardable((args) => (isSessionNumbers(args, 2) ? TAKE_REPLY : undefined)),
+  releaseReply: forwardable((args) => (isSessionNumbers(args, 2) ? RELEASE_REPLY : undefined)),
   flush: forwardable((args) => (args.length === 0 ? FLUSH : undefined)),
   swap: forwardable((args) => (isPairOfDatabases(args) ? SWAP : undefined)),
   expireKey: { ...LEADER_ONLY, hasKey: true },

@@ -41,6 +41,10 @@ export const ShardOpcode = {
   runStaged: 0xff21,
   /** Deletes the parts of an abandoned command. */
   dropStaged: 0xff22,
+  /** Drops the large reply that is kept for a session and a sequence number, and replies with it. */
+  takeReply: 0xff28,
+  /** Drops such a reply, because it has been received. */
+  releaseReply: 0xff29,
 } as const;
 
 export type ShardOperation = keyof typeof ShardOpcode;

@@ -12,7 +12,7 @@ import { NIL, NIL_ARRAY, OK, type Reply } from "../commands/index.ts";
  * The encoding of replies between nodes and in stored sessions. Tags are part of the format: never change one or use it
  * again.
  */
-const Tag = {
+export const ReplyTag = {
   ok: 1,
   simple: 2,
   nil: 3,
@@ -31,42 +31,45 @@ const Tag = {
   verbatimOf: 16,
   pairs: 17,
   named: 18,
+  // These two occur only in the pieces of a large reply (`reply-pieces.ts`).
+  packed: 19,
+  wrapped: 20,
 } as const;
 
 export function encodeReply(out: ByteWriter, reply: Reply): void {
   switch (reply.type) {
     case "simple":
-      if (reply === OK) return out.u8(Tag.ok);
-      out.u8(Tag.simple);
+      if (reply === OK) return out.u8(ReplyTag.ok);
+      out.u8(ReplyTag.simple);
       return out.block(utf8Bytes(reply.text));
     case "nil":
-      return out.u8(Tag.nil);
+      return out.u8(ReplyTag.nil);
     case "nilArray":
-      return out.u8(Tag.nilArray);
+      return out.u8(ReplyTag.nilArray);
     case "integer":
       if (typeof reply.value === "bigint") {
-        out.u8(Tag.bigInteger);
+        out.u8(ReplyTag.bigInteger);
         return out.block(utf8Bytes(String(reply.value)));
       }
-      out.u8(Tag.integer);
+      out.u8(ReplyTag.integer);
       return out.f64(reply.value);
     case "bulk":
-      out.u8(Tag.bulk);
+      out.u8(ReplyTag.bulk);
       return out.block(reply.bytes);
     case "error":
-      out.u8(Tag.error);
+      out.u8(ReplyTag.error);
       out.block(utf8Bytes(reply.kind));
       return out.block(utf8Bytes(reply.text));
     case "array":
     case "set":
-      out.u8(reply.type === "array" ? Tag.array : Tag.set);
+      out.u8(reply.type === "array" ? ReplyTag.array : ReplyTag.set);
       out.u32(reply.items.length);
       for (const item of reply.items) encodeReply(out, item);
       return;
     case "map":
     case "pairs":
     case "named":
-      out.u8(Tag[reply.type]);
+      out.u8(ReplyTag[reply.type]);
       out.u32(reply.entries.length);
       for (const [key, value] of reply.entries) {
         encodeReply(out, key);
@@ -74,17 +77,17 @@ export function encodeReply(out: ByteWriter, reply: Reply): void {
       }
       return;
     case "double":
-      out.u8(Tag.double);
+      out.u8(ReplyTag.double);
       return out.f64(reply.value);
     case "boolean":
-      out.u8(Tag.boolean);
+      out.u8(ReplyTag.boolean);
       return out.u8(reply.value ? 1 : 0);
     case "verbatim":
-      out.u8(reply.format === "txt" ? Tag.verbatim : Tag.verbatimOf);
+      out.u8(reply.format === "txt" ? ReplyTag.verbatim : ReplyTag.verbatimOf);
       if (reply.format !== "txt") out.block(utf8Bytes(reply.format));
       return out.block(utf8Bytes(reply.text));
     case "bigNumber":
-      out.u8(Tag.bigNumber);
+      out.u8(ReplyTag.bigNumber);
       return out.block(utf8Bytes(reply.text));
     case "push":
     case "several":
@@ -99,42 +102,42 @@ export function encodeReply(out: ByteWriter, reply: Reply): void {
 export function decodeReply(input: ByteReader): Reply {
   const tag = input.u8();
   switch (tag) {
-    case Tag.ok:
+    case ReplyTag.ok:
       return OK;
-    case Tag.simple:
+    case ReplyTag.simple:
       return { type: "simple", text: utf8(input.block()) };
-    case Tag.nil:
+    case ReplyTag.nil:
       return NIL;
-    case Tag.nilArray:
+    case ReplyTag.nilArray:
       return NIL_ARRAY;
-    case Tag.integer:
+    case ReplyTag.integer:
       return { type: "integer", value: input.f64() };
-    case Tag.bigInteger:
+    case ReplyTag.bigInteger:
       return { type: "integer", value: decodeBigInteger(input.block()) };
-    case Tag.bulk:
+    case ReplyTag.bulk:
       return { type: "bulk", bytes: input.block() };
-    case Tag.error:
+    case ReplyTag.error:
       return { type: "error", kind: utf8(input.block()), text: utf8(input.block()) };
-    case Tag.array:
+    case ReplyTag.array:
       return { type: "array", items: decodeItems(input) };
-    case Tag.set:
+    case ReplyTag.set:
       return { type: "set", items: decodeItems(input) };
-    case Tag.map:
-    case Tag.pairs:
-    case Tag.named: {
+    case ReplyTag.map:
+    case ReplyTag.pairs:
+    case ReplyTag.named: {
       const entries: [Reply, Reply][] = [];
       for (let left = input.u32(); left > 0; left -= 1) entries.push([decodeReply(input), decodeReply(input)]);
-      return { type: tag === Tag.map ? "map" : tag === Tag.pairs ? "pairs" : "named", entries };
+      return { type: tag === ReplyTag.map ? "map" : tag === ReplyTag.pairs ? "pairs" : "named", entries };
     }
-    case Tag.double:
+    case ReplyTag.double:
       return { type: "double", value: input.f64() };
-    case Tag.boolean:
+    case ReplyTag.boolean:
       return { type: "boolean", value: input.u8() === 1 };
-    case Tag.verbatim:
+    case ReplyTag.verbatim:
       return { type: "verbatim", format: "txt", text: utf8(input.block()) };
-    case Tag.verbatimOf:
+    case ReplyTag.verbatimOf:
       return { type: "verbatim", format: utf8(input.block()), text: utf8(input.block()) };
-    case Tag.bigNumber:
+    case ReplyTag.bigNumber:
       return { type: "bigNumber", text: utf8(input.block()) };
     default:
       throw new RangeError(`reply tag ${tag}`);

@@ -1,6 +1,7 @@
 import type { Level, Paging, Slot } from "../../base/index.ts";
 import type { Entry } from "../../raft/index.ts";
 import type { FoundKey, RowNeed } from "../../storage/store/index.ts";
+import type { LargeReplyLimits } from "../admission/index.ts";
 import type { CommandSpec, NOT_RESIDENT, Reply } from "../commands/index.ts";
 import type { AppliedState } from "./applied.ts";
 import type { ClientSessionLimits } from "./client-sessions.ts";
@@ -17,6 +18,8 @@ export interface ShardLimits {
   readonly clientSessions?: ClientSessionLimits | undefined;
   readonly command?: CommandLimits | undefined;
   readonly paging?: Paging | undefined;
+  /** These also decide how entries are applied. */
+  readonly replies?: LargeReplyLimits | undefined;
   /** Overrides APPLY_CLOCK_CHECK_BYTES. */
   readonly clockCheckBytes?: number | undefined;
   /** Overrides WARMED_FROM_KEYS. */

@@ -2,4 +2,5 @@
 
 export { encodeMessagePart, type MessagePart } from "./message-part.ts";
 export * from "./messages.ts";
+export * from "./reply-transfer.ts";
 export { MessageTag } from "./tags.ts";

@@ -61,7 +61,7 @@ test("a reply says whether the command was not executed, executed, or executed l
 
 test("a reply of an unknown kind is rejected", () => {
   const message = encodeForwardReply({ id: 1, reply: { type: "nil" } });
-  message[9] = 4;
+  message[9] = 6;
   expect(() => received(message, decodeForwardReply)).toThrow(RangeError);
 });
 

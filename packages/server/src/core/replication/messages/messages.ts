@@ -39,6 +39,7 @@ import {
 } from "../../execution/state-machine/index.ts";
 import { type ClusterMap, decodeMap, type GroupReport, type GroupStep, type NodeLevels } from "../cluster/index.ts";
 import { decodeMessagePart, type MessagePart } from "./message-part.ts";
+import { decodeReplyPiece, decodeReplyPull, type ReplyPiece, type ReplyPull } from "./reply-transfer.ts";
 import { MessageTag } from "./tags.ts";
 
 /** The maximum size of a Pub/Sub message, which is sent to other nodes in one frame. */
@@ -81,6 +82,11 @@ export interface ForwardReply {
   readonly late?: boolean;
   /** Set instead of `reply`: the approximate size of a read's reply that the leader cannot buffer for the link now. */
   readonly tooLargeBytes?: number;
+  /**
+   * The size of a large reply. Between nodes it is set instead of `reply`, and offers the reply for fetching (see
+   * `ReplyReceiver`).
+   */
+  readonly largeBytes?: number;
   /** Set for a traced command. After decoding, the calls are attached to the reply instead. */
   readonly scriptCalls?: ScriptCalls;
 }
@@ -93,7 +99,7 @@ const CLIENTS_MAX = 2 ** 32;
 const REPLY_OVERHEAD_BYTES = 32;
 
 /** The kinds of replies to forwarded commands. The values are part of the wire format: never reuse one. */
-const ForwardReplyKind = { givenBack: 0, reply: 1, lateReply: 2, tooLarge: 3 } as const;
+const ForwardReplyKind = { givenBack: 0, reply: 1, lateReply: 2, tooLarge: 3, offer: 4, lateOffer: 5 } as const;
 
 /** A shard's key counts in one database. */
 export interface DatabaseHint {
@@ -150,6 +156,8 @@ export type PeerMessage =
     }
   | { readonly tag: typeof MessageTag.forward; readonly forward: Forward }
   | { readonly tag: typeof MessageTag.forwardReply; readonly reply: ForwardReply }
+  | { readonly tag: typeof MessageTag.replyPull; readonly pull: ReplyPull }
+  | { readonly tag: typeof MessageTag.replyPiece; readonly piece: ReplyPiece }
   | { readonly tag: typeof MessageTag.hints; readonly hints: Hints }
   | { readonly tag: typeof MessageTag.mapRequest }
   | { readonly tag: typeof MessageTag.map; readonly map: ClusterMap }
@@ -175,6 +183,10 @@ export function decodeMessage(bytes: Uint8Array): PeerMessage {
       return { tag, forward: decodeForward(input) };
     case MessageTag.forwardReply:
       return { tag, reply: decodeForwardReply(input) };
+    case MessageTag.replyPull:
+      return { tag, pull: decodeReplyPull(input) };
+    case MessageTag.replyPiece:
+      return { tag, piece: decodeReplyPiece(input) };
     case MessageTag.hints:
       return { tag, hints: decodeHints(input) };
     case MessageTag.mapRequest:
@@ -279,19 +291,22 @@ function decodeForwardedCommand(input: ByteReader): Forward {
 }
 
 export function encodeForwardReply(message: ForwardReply): Uint8Array {
-  const { reply, tooLargeBytes } = message;
+  const { reply, tooLargeBytes, largeBytes, scriptCalls } = message;
   const out = writerFor(REPLY_OVERHEAD_BYTES + (reply === undefined ? 0 : replyBytes(reply)));
   out.u8(MessageTag.forwardReply);
   out.u64(message.id);
   if (tooLargeBytes !== undefined) {
     out.u8(ForwardReplyKind.tooLarge);
     out.u32(tooLargeBytes);
+  } else if (largeBytes !== undefined) {
+    out.u8(message.late === true ? ForwardReplyKind.lateOffer : ForwardReplyKind.offer);
+    out.u64(largeBytes);
   } else if (reply === undefined) out.u8(ForwardReplyKind.givenBack);
   else {
     out.u8(message.late === true ? ForwardReplyKind.lateReply : ForwardReplyKind.reply);
     encodeReply(out, reply);
-    if (message.scriptCalls !== undefined) encodeScriptCalls(out, message.scriptCalls);
   }
+  if (scriptCalls !== undefined) encodeScriptCalls(out, scriptCalls);
   return written(out);
 }
 
@@ -304,7 +319,11 @@ export function decodeForwardReply(input: ByteReader): ForwardReply {
   const kind = input.u8();
   if (kind === ForwardReplyKind.givenBack) return { id, reply: undefined };
   if (kind === ForwardReplyKind.tooLarge) return { id, reply: undefined, tooLargeBytes: input.u32() };
-  if (kind > ForwardReplyKind.tooLarge) throw new RangeError(`answer of kind ${kind}`);
+  if (kind === ForwardReplyKind.offer || kind === ForwardReplyKind.lateOffer) {
+    const offer = { id, reply: undefined, late: kind === ForwardReplyKind.lateOffer, largeBytes: input.u64() };
+    return input.remaining === 0 ? offer : { ...offer, scriptCalls: decodeScriptCalls(input) };
+  }
+  if (kind > ForwardReplyKind.lateOffer) throw new RangeError(`answer of kind ${kind}`);
   const rest = new ByteReader(copyOf(input.take(input.remaining)));
   const reply = withScriptCalls(decodeReply(rest), rest.remaining === 0 ? undefined : decodeScriptCalls(rest));
   return { id, reply, late: kind === ForwardReplyKind.lateReply };

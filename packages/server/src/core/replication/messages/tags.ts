@@ -13,4 +13,6 @@ export const MessageTag = {
   published: 8,
   members: 9,
   part: 10,
+  replyPull: 40,
+  replyPiece: 41,
 } as const;

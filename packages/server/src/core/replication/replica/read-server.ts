@@ -1,6 +1,6 @@
 import { CONNECTION_OUTPUT_BYTES_MAX, type GroupId, mark, type Slot, slot } from "../../base/index.ts";
 import type { ScheduledWork } from "../../execution/admission/index.ts";
-import { NOT_RESIDENT, type Reply } from "../../execution/commands/index.ts";
+import { NOT_RESIDENT, REPLY_MEMORY_FULL, type Reply, replyBytes } from "../../execution/commands/index.ts";
 import { isKeyRead, SlicedRead, type StateMachine, TIME } from "../../execution/state-machine/index.ts";
 import { type Keyspace, type Pins, PREFETCH_KEYS_MAX } from "../../storage/store/index.ts";
 import { KeyReads } from "./key-reads.ts";
@@ -48,6 +48,8 @@ class PendingRead implements ScheduledWork {
   slices: SlicedRead | undefined = undefined;
   partsPlace = 0;
   partsBegun = 0;
+  /** The read is known or likely to have a large reply, so it does not run while the memory for those is full. */
+  needsMemory = false;
   readonly owner: ReadServer;
   /** The seed for random elements in the reply. */
   readonly seed: number;
@@ -69,7 +71,8 @@ class PendingRead implements ScheduledWork {
 }
 
 /**
- * Serves reads from the local state. Three things can delay a read:
+ * Serves reads from the local state. Four things can delay a read:
+ * - Its reply is large, and the node's memory for large replies is full (`ReplyMemory`).
  * - It is expensive. It stops as soon as that shows, and waits for admission together with its client's later reads.
  * - Its rows are not in memory. They are fetched, and it runs again.
  * - It has met a key that expires between log time and the leader's clock. If it reported the key as gone, a later
@@ -81,7 +84,7 @@ export class ReadServer {
   readonly #writer: Writer;
   readonly #keyReads: KeyReads;
   /**
-   * The reads that wait for rows. A fetch that meets a corrupt row never completes, and `takeAll` then reroutes them.
+   * The reads that wait for rows or for reply memory. A fetch that meets a corrupt row never completes, and `takeAll` then reroutes them.
    */
   #fetching: Set<PendingRead> = new Set();
   /** The reads that wait for an entry that advances log time. If there are any, such an entry is in flight. */
@@ -221,7 +224,7 @@ export class ReadServer {
   #answer(read: Rerouted, stale: boolean, nowMs: number, seed: number): boolean {
     const { request, args } = read;
     const { admission } = this.#node;
-    if (isKeyRead(request.spec.opcode) || admission.holds(request.client)) return false;
+    if (isKeyRead(request.spec.opcode) || admission.holds(request.client) || admission.replies.isFull) return false;
     const { stateMachine } = this.#replica;
     const reply = stateMachine.reads.run(request.spec, request.slot, args, nowMs, admission.limits.freeReadBytes, seed);
     if (reply === NOT_RESIDENT ? stateMachine.reads.stopped : stateMachine.reads.undecided && !stale) return false;
@@ -254,12 +257,28 @@ export class ReadServer {
       this.#readKeys(serving, nowMs);
       return true;
     }
+    if (serving.needsMemory && this.#node.admission.replies.isFull) return this.#waitForMemory(serving);
     // Every attempt judges expiry by the time of the first. Among a thousand keys or hash fields one may expire at any
     // moment, so a read that took a new time for each attempt might never finish.
     const clockMs = Math.min(serving.clockMs ?? nowMs, nowMs);
     const slices = workMax === Number.POSITIVE_INFINITY ? this.#slicesOf(serving, clockMs) : undefined;
-    const reply = stateMachine.reads.run(request.spec, request.slot, args, clockMs, workMax, serving.seed, slices);
-    if (reply === NOT_RESIDENT && stateMachine.reads.stopped) return false;
+    const { isFull, limits } = this.#node.admission.replies;
+    // While the memory is full, a read stops when it has done as much work as a large reply takes.
+    const allowed = isFull ? Math.min(workMax, limits.largeBytes) : workMax;
+    const reply = stateMachine.reads.run(
+      request.spec,
+      request.slot,
+      args,
+      clockMs,
+      allowed,
+      serving.seed,
+      isFull ? undefined : slices,
+    );
+    const isStopped = reply === NOT_RESIDENT && stateMachine.reads.stopped;
+    if (isFull && (isStopped ? allowed < workMax : reply !== NOT_RESIDENT && replyBytes(reply) > limits.largeBytes)) {
+      return this.#waitForMemory(serving);
+    }
+    if (isStopped) return false;
     serving.slices = undefined;
     if (reply === NOT_RESIDENT) {
       this.#fetch(serving);
@@ -273,6 +292,23 @@ export class ReadServer {
       stateMachine.reads.commit();
       release(serving);
       request.complete(reply);
+    }
+    return true;
+  }
+
+  /** The read holds no rows while it waits. A forwarded read is postponed before its sender would take it for lost. */
+  #waitForMemory(serving: PendingRead): true {
+    mark("replica: read waits for reply memory");
+    const { env, admission } = this.#node;
+    const { request, arrivedMs } = release(serving);
+    const isLate = request.returnToSender !== undefined && env.monotonicMs() - arrivedMs >= FORWARDED_WAIT_MS;
+    serving.needsMemory = true;
+    serving.since ??= this.#replica.stateMachine.applied.place;
+    if (admission.replies.isStuck) request.complete(REPLY_MEMORY_FULL);
+    else if (isLate) request.postpone?.(POSTPONED_READ_BYTES);
+    else {
+      this.#fetching.add(serving);
+      admission.replies.wait(() => this.#fetching.delete(serving) && this.#wait(serving, true));
     }
     return true;
   }

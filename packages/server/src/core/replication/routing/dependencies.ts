@@ -1,5 +1,6 @@
 import type { GroupId, LargeRequestLimits, Level, NodeId, Slot } from "../../base/index.ts";
 import type { Env, PeerLinks } from "../../env/index.ts";
+import type { ReplyMemory } from "../../execution/admission/index.ts";
 import type { CurrentMap } from "../cluster/index.ts";
 import type { LeaderHints } from "../leadership/index.ts";
 import type { Replica } from "../replica/index.ts";
@@ -23,6 +24,7 @@ export interface RoutingDependencies {
     levelOf(node: NodeId): Level | undefined;
   };
   readonly largeRequests: LargeRequestLimits;
+  readonly admission: { readonly replies: ReplyMemory };
   /** Request ids. None is given out twice. */
   readonly numbers: { next(): number };
 }

@@ -101,8 +101,8 @@ const covers = (named: Slot, found: Slot, shardOf: ShardOf): boolean =>
 const unknown = (opcode: number): ErrorReply =>
   err(`the shard's leader does not know command ${opcode}: it runs another version of sherd than this node`);
 
-/** For `repeatable`, see `ReplyFlowControl.send`. */
-export type ReplyTarget = (to: NodeId, response: ForwardReply, repeatable: boolean) => void;
+/** For `repeatable`, see `ReplyFlowControl.send`. `group` is given if the command has run. */
+export type ReplyTarget = (to: NodeId, response: ForwardReply, repeatable: boolean, group?: GroupId) => void;
 
 /**
  * A command that another node has forwarded. Its reply goes back to that node, and so does the command if this node
@@ -153,6 +153,7 @@ export class ForwardedRequest implements Request {
       this.#from,
       scriptCalls === undefined ? response : { ...response, scriptCalls },
       this.origin === undefined,
+      this.group,
     );
   }
 

@@ -16,6 +16,8 @@ import type { ForwardReply } from "../messages/index.ts";
 import type { Request, Rerouted } from "../replica/index.ts";
 import { type Deliver, type ForwardDependencies, ForwardReads, type Requeue } from "./forward-reads.ts";
 import { countedBytesOf, FORWARD_OVERTAKEN_MS, FORWARD_RETRY_MS } from "./limits.ts";
+import type { Offer, ReplyReceiver } from "./reply-receiver.ts";
+import type { WriteReplyFetcher } from "./write-reply-fetcher.ts";
 
 const NO_LEADER: Reply = { type: "error", kind: "CLUSTERDOWN", text: "The shard has no leader" };
 const NOT_TAKEN: Reply = {
@@ -103,16 +105,30 @@ export class ForwardOut {
   readonly #largeStreams: Map<GroupId, Stream> = new Map();
   #waiting: Map<number, Waiting> = new Map();
   readonly #reads: ForwardReads;
+  readonly #largeReplies: WriteReplyFetcher;
   #inFlight = 0;
   #inFlightBytes = 0;
   /** The number of requests that have been forwarded since the start of the process. */
   forwardedTotal = 0;
 
   /** `requeue` receives the reads that have to be routed again, in their order. */
-  constructor(dependencies: ForwardDependencies, deliver: Deliver, requeue: Requeue) {
+  constructor(
+    dependencies: ForwardDependencies,
+    deliver: Deliver,
+    requeue: Requeue,
+    receiver: ReplyReceiver,
+    largeReplies: WriteReplyFetcher,
+  ) {
+    this.#largeReplies = largeReplies;
     this.#dependencies = dependencies;
     this.#deliver = deliver;
-    this.#reads = new ForwardReads(dependencies, deliver, requeue, (item, sign) => this.#countInFlight(item, sign));
+    this.#reads = new ForwardReads(
+      dependencies,
+      deliver,
+      requeue,
+      (item, sign) => this.#countInFlight(item, sign),
+      receiver,
+    );
   }
 
   /** The caller must forward nothing more until a reply has arrived. */
@@ -155,13 +171,15 @@ export class ForwardOut {
     this.#reads.send(group, target, request, args, arrivedMs);
   }
 
-  onReply(response: ForwardReply): void {
-    if (this.#reads.onReply(response)) return;
+  /** `offer` is given if the reply is large and has to be fetched. */
+  onReply(response: ForwardReply, offer?: Offer): void {
+    if (this.#reads.onReply(response, offer)) return;
     const waiting = this.#waiting.get(response.id);
     if (waiting?.kind === "open") return this.#onOpened(waiting.stream, response);
     if (waiting === undefined) return;
     this.#waiting.delete(response.id);
-    this.#onWritten(waiting.stream, waiting.write, response);
+    if (response.largeBytes === undefined) this.#onWritten(waiting.stream, waiting.write, response);
+    else this.#onLargeReply(waiting.stream, waiting.write, response, offer);
   }
 
   /** Routes the reads again that other nodes have returned. The node calls this once per event-loop iteration. */
@@ -320,7 +338,25 @@ export class ForwardOut {
     this.#abandon(stream);
   }
 
+  /** Without an offer, this node is the leader, and `response` has the reply. */
+  #onLargeReply(stream: Stream, write: Write, response: ForwardReply, offer: Offer | undefined): void {
+    const kept = { group: stream.group, session: stream.session, sequence: write.sequence, request: write.request };
+    if (offer === undefined) {
+      this.#largeReplies.release(kept);
+      return this.#onWritten(stream, write, response);
+    }
+    stream.activeMs = this.#dependencies.env.monotonicMs();
+    this.#remove(stream, write);
+    this.#largeReplies.fetch(kept, offer);
+    this.#pump(stream);
+  }
+
   #complete(stream: Stream, write: Write, reply: Reply): void {
+    this.#remove(stream, write);
+    write.request.complete(reply);
+  }
+
+  #remove(stream: Stream, write: Write): void {
     write.completed = true;
     this.#countInFlight(write, -1);
     for (const id of write.attempts) this.#waiting.delete(id);
@@ -328,7 +364,6 @@ export class ForwardOut {
       stream.writes.shift();
       if (stream.sent > 0) stream.sent -= 1;
     }
-    write.request.complete(reply);
   }
 
   /** Marks all writes without a reply to be sent again, in order, to whichever node is the leader by then. */

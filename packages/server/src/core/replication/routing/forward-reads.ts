@@ -5,6 +5,7 @@ import type { Forward, ForwardReply } from "../messages/index.ts";
 import type { Request, Rerouted } from "../replica/index.ts";
 import type { RoutingDependencies } from "./dependencies.ts";
 import { FORWARD_OVERTAKEN_MS, FORWARD_RETRY_MS } from "./limits.ts";
+import type { Offer, ReplyReceiver } from "./reply-receiver.ts";
 
 export type ForwardDependencies = Pick<RoutingDependencies, "env" | "numbers" | "hints" | "upgrade" | "largeRequests">;
 /** Sends a command to a node, which may be this one. */
@@ -48,6 +49,7 @@ export class ForwardReads {
   readonly #deliver: Deliver;
   readonly #returned: Requeue;
   readonly #hold: (item: Rerouted, sign: 1 | -1) => void;
+  readonly #receiver: ReplyReceiver;
   #byId: Map<number, Read> = new Map();
   /** The reads by group, so that a change of one leader does not have to visit all reads. */
   #groups: Map<GroupId, GroupReads> = new Map();
@@ -60,7 +62,9 @@ export class ForwardReads {
     deliver: Deliver,
     requeue: Requeue,
     hold: (item: Rerouted, sign: 1 | -1) => void,
+    receiver: ReplyReceiver,
   ) {
+    this.#receiver = receiver;
     this.#dependencies = dependencies;
     this.#deliver = deliver;
     this.#returned = requeue;
@@ -95,7 +99,7 @@ export class ForwardReads {
   }
 
   /** Returns false if the reply is not for a read in flight. */
-  onReply(answer: ForwardReply): boolean {
+  onReply(answer: ForwardReply, offer: Offer | undefined): boolean {
     const read = this.#byId.get(answer.id);
     if (read === undefined) return false;
     this.#take(read);
@@ -105,10 +109,11 @@ export class ForwardReads {
       reads.completedSentMs = Math.max(reads.completedSentMs, read.sentMs);
     }
     const { request } = read;
-    if (answer.reply !== undefined) {
+    if (answer.reply !== undefined || offer !== undefined) {
       // The client's later reads may have overtaken a repeated attempt, but not the first.
       if (answer.late === true || answer.id !== read.attempts[0]) request.retried?.();
-      request.complete(answer.reply);
+      if (offer === undefined) request.complete(answer.reply as Reply);
+      else this.#fetch(read, offer);
     } else if (answer.tooLargeBytes !== undefined && request.postpone !== undefined) {
       request.postpone(answer.tooLargeBytes);
     } else {
@@ -126,6 +131,17 @@ export class ForwardReads {
     const givenBack = this.#givenBack;
     this.#givenBack = new Map();
     for (const [group, reads] of givenBack) this.#returned(group, reads);
+  }
+
+  /** Fetches a large reply. If it is lost, a read is routed again, and a write is left to its client to retry. */
+  #fetch(read: Read, offer: Offer): void {
+    const { request } = read;
+    const isWrite = request.spec.flags.includes("write");
+    this.#receiver.fetch(offer, isWrite, (reply) => {
+      if (reply !== undefined) request.complete(reply);
+      else if (isWrite) request.complete(INDETERMINATE);
+      else this.#markReturned(read);
+    });
   }
 
   #markReturned(read: Read): void {

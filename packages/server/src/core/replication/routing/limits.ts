@@ -19,3 +19,8 @@ export const FORWARD_OVERTAKEN_MS = 5_000;
  */
 export const countedBytesOf = (args: readonly Uint8Array[], limits: LargeRequestLimits): number =>
   isLargeRequest(args, limits) ? limits.partBytes : encodedBytesOf(args) - 4 * args.length;
+
+/** The receiver of a large reply repeats its request if no piece has arrived for this long. */
+export const REPLY_PULL_AGAIN_MS = 1_000;
+/** Either side gives up the transfer of a large reply when the other has been silent for this long. */
+export const REPLY_TRANSFER_SILENCE_MS = 20_000;

@@ -2,11 +2,12 @@ import {
   type GroupId,
   isLargeRequest,
   LEADERLESS_HOLD_MS,
+  LEVEL_3,
   type NodeId,
   type RateLimitedLog,
   REQUEST_MS_MAX,
 } from "../../base/index.ts";
-import type { CommandSpec } from "../../execution/commands/index.ts";
+import { type CommandSpec, type Reply, replyBytes } from "../../execution/commands/index.ts";
 import { encodeForward, type Forward, type ForwardReply } from "../messages/index.ts";
 import type { Request, Rerouted } from "../replica/index.ts";
 import { ArrivalClock } from "./arrival-clock.ts";
@@ -15,7 +16,10 @@ import { ForwardIn } from "./forward-in.ts";
 import { ForwardOut } from "./forward-out.ts";
 import { LargeMessages } from "./large-messages.ts";
 import { ReplyFlowControl } from "./reply-flow-control.ts";
+import { ReplyReceiver } from "./reply-receiver.ts";
+import { ReplySender } from "./reply-sender.ts";
 import { Router } from "./router.ts";
+import { WriteReplyFetcher } from "./write-reply-fetcher.ts";
 
 export interface RequestCounts {
   /** Requests that are waiting for a reachable leader. */
@@ -37,6 +41,9 @@ export interface RequestCounts {
 export class Requests {
   /** The node sends every message through this that may be too large for one frame. */
   readonly largeMessages: LargeMessages;
+  readonly replySender: ReplySender;
+  readonly replyReceiver: ReplyReceiver;
+  readonly #writeReplies: WriteReplyFetcher;
   readonly #dependencies: RoutingDependencies;
   readonly #arrivals: ArrivalClock;
   readonly #router: Router;
@@ -59,15 +66,26 @@ export class Requests {
     this.#dependencies = dependencies;
     this.largeMessages = new LargeMessages(dependencies);
     this.#replyFlow = new ReplyFlowControl(dependencies.links);
+    const { env, admission } = dependencies;
+    this.replySender = new ReplySender(dependencies, admission.replies);
+    this.replyReceiver = new ReplyReceiver(dependencies, admission.replies, (from, error) => {
+      const fields = { from, detail: String(error) };
+      warnings.log(env.monotonicMs(), "warn", `malformed ${from}`, "dropped a malformed reply from a peer", fields);
+    });
+    this.#writeReplies = new WriteReplyFetcher(this.replyReceiver, (group, request) =>
+      this.route(group, request, request.args),
+    );
     this.#arrivals = new ArrivalClock(() => dependencies.env.monotonicMs());
     this.#out = new ForwardOut(
       dependencies,
       (to, forward) => this.#deliver(to, forward),
       (group, items) => this.#router.requeue(group, items),
+      this.replyReceiver,
+      this.#writeReplies,
     );
     this.#router = new Router(dependencies, this.#arrivals, this.#out);
-    this.#in = new ForwardIn(dependencies, commandOf, warnings, (to, reply, repeatable) =>
-      this.#sendReply(to, reply, repeatable),
+    this.#in = new ForwardIn(dependencies, commandOf, warnings, (to, reply, repeatable, group) =>
+      this.#sendReply(to, reply, repeatable, group),
     );
   }
 
@@ -132,13 +150,18 @@ export class Requests {
     else this.#router.route(forward.group, request, forward.args);
   }
 
-  onReply(reply: ForwardReply): void {
-    this.#out.onReply(reply);
+  onReply(from: NodeId, reply: ForwardReply): void {
+    if (reply.largeBytes === undefined) return this.#out.onReply(reply);
+    const offer = { ...reply, from, bytes: reply.largeBytes };
+    this.#out.onReply(reply, offer);
+    this.replyReceiver.declineUnlessFetched(offer);
   }
 
   onLinkDown(node: NodeId): void {
     this.#replyFlow.onLinkDown(node);
     this.largeMessages.onLinkDown(node);
+    this.replySender.onLinkDown(node);
+    this.replyReceiver.onLinkDown(node);
     this.#out.onLinkDown(node);
   }
 
@@ -152,12 +175,15 @@ export class Requests {
     this.#selfReplies = [];
     for (const reply of replies) this.#out.onReply(reply);
     this.#out.rerouteReturned();
+    this.#writeReplies.routeOperations();
+    this.replyReceiver.startWaiting();
   }
 
   /** The node calls this at the end of each iteration, after it has flushed the links. */
   endIteration(): void {
     this.#arrivals.invalidate();
     this.#replyFlow.pump();
+    this.replySender.pump();
     this.largeMessages.pump();
   }
 
@@ -166,6 +192,9 @@ export class Requests {
     if (untilMs !== undefined && this.#dependencies.env.monotonicMs() >= untilMs) this.#tracingUntilMs = undefined;
     this.#router.tick();
     this.#out.tick();
+    const nowMs = this.#dependencies.env.monotonicMs();
+    this.replySender.tick(nowMs);
+    this.replyReceiver.tick(nowMs);
     this.largeMessages.tick();
   }
 
@@ -177,9 +206,24 @@ export class Requests {
     this.#dependencies.env.requestIteration();
   }
 
-  #sendReply(to: NodeId, reply: ForwardReply, repeatable: boolean): void {
-    if (to === this.#dependencies.self) this.#selfReplies.push(reply);
-    else this.#replyFlow.send(to, reply, repeatable);
-    this.#dependencies.env.requestIteration();
+  #sendReply(to: NodeId, response: ForwardReply, repeatable: boolean, group: GroupId | undefined): void {
+    const { self, env } = this.#dependencies;
+    const { id, reply } = response;
+    const largeBytes = this.#largeBytesOf(reply, group);
+    if (to === self) this.#selfReplies.push(largeBytes === undefined ? response : { ...response, largeBytes });
+    else if (largeBytes === undefined) this.#replyFlow.send(to, response, repeatable);
+    else {
+      this.replySender.hold(to, id, reply as Reply, largeBytes);
+      this.#replyFlow.send(to, { ...response, reply: undefined, largeBytes }, false);
+    }
+    env.requestIteration();
+  }
+
+  /** The size of a large reply, or undefined. Below level 3 no reply is large, because an old node may have asked. */
+  #largeBytesOf(reply: Reply | undefined, group: GroupId | undefined): number | undefined {
+    const { admission, replicas } = this.#dependencies;
+    const bytes = reply === undefined ? 0 : replyBytes(reply);
+    if (bytes <= admission.replies.limits.largeBytes || group === undefined) return undefined;
+    return (replicas.get(group)?.stateMachine.level ?? LEVEL_3) >= LEVEL_3 ? bytes : undefined;
   }
 }

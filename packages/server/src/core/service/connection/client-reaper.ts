@@ -2,6 +2,7 @@ import { UNFINISHED_BYTES_MIN, UNFINISHED_CHECK_MS } from "../../base/index.ts";
 import { Rates } from "./rates.ts";
 import { StalledClients } from "./stalled-clients.ts";
 import type { Client, SharedState } from "./state/index.ts";
+import { StreamingClients } from "./streaming-clients.ts";
 
 const KIB = 1024;
 const MIB = 1024 * 1024;
@@ -61,6 +62,7 @@ export class ClientReaper {
   unreadBytes = 0;
   readonly rates: Rates;
   readonly stalled: StalledClients;
+  readonly #streaming: StreamingClients;
   readonly #shared: SharedState;
   readonly #unfinished: Map<Client, Progress> = new Map();
   /** The clients with unread replies. It is empty while their total is within the budget. */
@@ -73,12 +75,16 @@ export class ClientReaper {
     this.#shared = shared;
     this.rates = new Rates(shared);
     this.stalled = new StalledClients(shared);
+    this.#streaming = new StreamingClients(shared, () => {
+      this.closedUnread += 1;
+    });
   }
 
   tick(nowMs: number): void {
     if (nowMs - this.#addedUpMs >= UNREAD_REPLIES_CHECK_MS) {
       this.#addedUpMs = nowMs;
       this.#closeUnread(nowMs);
+      this.#streaming.check(nowMs);
     }
     if (nowMs - this.#checkedMs < CLIENTS_CHECK_MS) return;
     this.rates.measure(nowMs - this.#checkedMs);

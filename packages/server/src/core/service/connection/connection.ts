@@ -58,7 +58,7 @@ export class Connection extends Client implements ScheduledWork {
   }
 
   override get busy(): boolean {
-    return this.replies.length > 0 || this.#intake.hasHeldCommand;
+    return this.replies.length > 0 || !this.replies.streamed.isEmpty || this.#intake.hasHeldCommand;
   }
 
   override sendUnsolicited(reply: Reply): void {
@@ -124,6 +124,7 @@ export class Connection extends Client implements ScheduledWork {
     if (this.closed) return;
     this.closed = true;
     this.#intake.close();
+    this.replies.streamed.clear();
     if (this.subscriber !== undefined) this.#shared.pubsub.end(this.subscriber);
     if (this.monitors) this.#shared.monitors.remove(this);
     this.#shared.remove(this);
@@ -278,7 +279,15 @@ export class Connection extends Client implements ScheduledWork {
     this.#shared.schedule(this);
   }
 
+  /** A large reply continues in the next event-loop iteration, or when the socket has drained. */
   #flush(): void {
-    this.#shared.outputBytes += this.replies.flush();
+    const { replies } = this;
+    const wasStreaming = !replies.streamed.isEmpty;
+    this.#shared.outputBytes += replies.flush();
+    if (!wasStreaming) return;
+    this.activeMs = this.#shared.nowMs;
+    if (!replies.streamed.isEmpty && !replies.streamed.maySend) return;
+    this.#schedule();
+    this.#shared.node.requestIteration();
   }
 }

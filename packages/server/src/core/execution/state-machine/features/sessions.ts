@@ -1,23 +1,28 @@
 import { assert, LEVEL_3, utf8 } from "../../../base/index.ts";
-import { errorReply, integer, OK, type Reply } from "../../commands/index.ts";
+import { LARGE_REPLY_LIMITS, type LargeReplyLimits } from "../../admission/index.ts";
+import { errorReply, integer, OK, type Reply, replyBytes } from "../../commands/index.ts";
 import { PLACES } from "../applied.ts";
 import {
   CLIENT_SESSION_LIMITS,
   type ClientSessionLimits,
   ClientSessions,
   decodeSessionNumber,
+  NOT_KEPT,
 } from "../client-sessions.ts";
 import { type CommandView, NO_SESSION } from "../entry.ts";
 import type { CommandGuard, ShardFeature, ShardState, SystemRowWriter } from "../feature.ts";
+import { KeptReplies } from "../kept-replies.ts";
 import type { LevelState } from "../level-state.ts";
-import { type SessionLimits, Sessions } from "../sessions.ts";
+import { SESSION_ERROR, type SessionLimits, Sessions } from "../sessions.ts";
 
-type Operation = "sessionOpen" | "sessionClose" | "refuse";
+type Operation = "sessionOpen" | "sessionClose" | "refuse" | "takeReply" | "releaseReply";
+
+const numbersIn = (args: readonly Uint8Array[]): [number, number] => args.map(decodeSessionNumber) as [number, number];
 
 /**
  * Deduplicates retried writes (Raft thesis, section 6.3). A command with a session runs once, and a retry gets the
  * stored reply. Nodes forward their clients' writes in ordered sessions. Client libraries have unordered sessions of
- * their own.
+ * their own. In place of a large reply a session stores NOT_KEPT, which `KeptReplies` overrides while it has the reply.
  */
 export class SessionFeature implements ShardFeature<Operation>, CommandGuard {
   readonly guard: CommandGuard = this;
@@ -25,6 +30,8 @@ export class SessionFeature implements ShardFeature<Operation>, CommandGuard {
   readonly #level: LevelState;
   readonly #ofNodes: Sessions;
   readonly #ofClients: ClientSessions;
+  readonly #kept: KeptReplies;
+  readonly #largeBytes: number;
 
   constructor(
     state: ShardState,
@@ -32,6 +39,7 @@ export class SessionFeature implements ShardFeature<Operation>, CommandGuard {
     limits: {
       readonly sessions?: SessionLimits | undefined;
       readonly clientSessions?: ClientSessionLimits | undefined;
+      readonly replies?: LargeReplyLimits | undefined;
     },
   ) {
     const { keyspace, applied } = state;
@@ -42,6 +50,10 @@ export class SessionFeature implements ShardFeature<Operation>, CommandGuard {
     this.#ofNodes.load(keyspace.systemNames(Sessions.rowPrefix), row);
     this.#ofClients = new ClientSessions(applied.logTimeMs, limits.clientSessions ?? CLIENT_SESSION_LIMITS);
     this.#ofClients.load(keyspace.systemNames(ClientSessions.rowPrefix), row);
+    const replyLimits = limits.replies ?? LARGE_REPLY_LIMITS;
+    this.#largeBytes = replyLimits.largeBytes;
+    this.#kept = new KeptReplies(replyLimits);
+    this.#kept.load(keyspace.systemNames(KeptReplies.rowPrefix), row);
   }
 
   readonly operations: ShardFeature<Operation>["operations"] = {
@@ -52,8 +64,19 @@ export class SessionFeature implements ShardFeature<Operation>, CommandGuard {
       return integer(place);
     },
     sessionClose: ({ args }) => {
-      const [id, base] = args as [Uint8Array, Uint8Array];
-      this.#ofClients.close(decodeSessionNumber(id), decodeSessionNumber(base));
+      const [id, base] = numbersIn(args);
+      const wasOpen = this.#ofClients.has(id);
+      this.#ofClients.close(id, base);
+      if (wasOpen && !this.#ofClients.has(id)) this.#kept.acknowledge(id, Number.POSITIVE_INFINITY);
+      return OK;
+    },
+    takeReply: ({ args }) => {
+      const reply = this.#kept.get(...numbersIn(args));
+      this.#kept.drop(...numbersIn(args));
+      return reply ?? NOT_KEPT;
+    },
+    releaseReply: ({ args }) => {
+      this.#kept.drop(...numbersIn(args));
       return OK;
     },
     refuse: ({ args: [kind, text] }) =>
@@ -67,21 +90,38 @@ export class SessionFeature implements ShardFeature<Operation>, CommandGuard {
   beginEntry(logTimeMs: number): void {
     this.#ofNodes.expire(logTimeMs);
     this.#ofClients.begin(logTimeMs);
+    if (this.#kept.size > 0) this.#kept.expire(logTimeMs);
   }
 
   before(command: CommandView): Reply | undefined {
     const { session, sequence, ackedBelow } = command;
     if (session === NO_SESSION) return undefined;
-    return this.#isOfClient(command)
+    const isOfClient = this.#isOfClient(command);
+    const reply = isOfClient
       ? this.#ofClients.admit(session, sequence, ackedBelow)
       : this.#ofNodes.admit(session, sequence, ackedBelow, this.#state.context.nowMs);
+    if (this.#kept.size === 0) return reply;
+    const error = reply?.type === "error" ? reply.kind : undefined;
+    // A node acknowledges a write before it has received the large reply, and releases the reply separately.
+    if (isOfClient && error !== SESSION_ERROR.unknown) this.#kept.acknowledge(session, Math.min(ackedBelow, sequence));
+    return error === SESSION_ERROR.acknowledged ? (this.#kept.get(session, sequence) ?? reply) : reply;
   }
 
   after(command: CommandView, reply: Reply): void {
     const { session, sequence, slot } = command;
     if (session === NO_SESSION) return;
-    if (this.#isOfClient(command)) this.#ofClients.store(session, sequence, reply);
-    else this.#ofNodes.store(session, sequence, slot, reply);
+    const stored = this.keepIfLarge(session, sequence, reply);
+    if (this.#isOfClient(command)) this.#ofClients.store(session, sequence, stored);
+    else this.#ofNodes.store(session, sequence, slot, stored);
+  }
+
+  /** Returns what the session must store for this reply. */
+  keepIfLarge(session: number, sequence: number, reply: Reply): Reply {
+    const bytes = replyBytes(reply);
+    const { level, nowMs } = this.#state.context;
+    if (bytes <= this.#largeBytes || level < LEVEL_3) return reply;
+    this.#kept.keep(session, sequence, reply, bytes, nowMs);
+    return NOT_KEPT;
   }
 
   /** Below level 3 an entry does not say who named the session. */
@@ -92,6 +132,7 @@ export class SessionFeature implements ShardFeature<Operation>, CommandGuard {
   save({ put, remove }: SystemRowWriter): void {
     this.#ofNodes.writeChanges(put, remove);
     this.#ofClients.writeChanges(put, remove);
+    this.#kept.save({ put, remove });
     if (this.#level.current >= LEVEL_3) this.#ofClients.removeUnusedClock(remove);
   }
 }

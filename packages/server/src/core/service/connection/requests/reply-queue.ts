@@ -1,4 +1,5 @@
 import { assert, CONNECTION_OUTPUT_BYTES_MAX } from "../../../base/index.ts";
+import type { ReplyMemory } from "../../../execution/admission/index.ts";
 import { type Reply, replyBytes } from "../../../execution/commands/index.ts";
 import { ReplyWriter } from "../../../execution/resp/index.ts";
 import type { PushedMessage } from "../../pubsub/index.ts";
@@ -6,6 +7,7 @@ import type { ClientSocket } from "./client-socket.ts";
 import { DeferredReply } from "./deferred-reply.ts";
 import { InFlightRequest, ReplyEntry } from "./in-flight-request.ts";
 import type { ShardOrder } from "./shard-order.ts";
+import { StreamedReplies } from "./streamed-replies.ts";
 
 const MIB = 1024 * 1024;
 /** While a client has more bytes of unread replies than this, its connection starts no commands. */
@@ -13,17 +15,20 @@ export const CONNECTION_OUTPUT_BYTES_PAUSE: number = 1 * MIB;
 
 /**
  * Puts one connection's replies into the order of its commands. The queue has an entry for each command that is in
- * flight or whose reply waits for an earlier one. Replies that are next in order are encoded into `out`.
+ * flight or whose reply waits for an earlier one. Replies that are next in order are encoded into `out`, and large
+ * ones go to `streamed`.
  *
  * Reads of one shard run concurrently. If the node has to retry one, the later reads are repeated after it. A read's
  * reply that is too large to buffer for a slow client is dropped, and the read is repeated when there is space.
  */
 export class ReplyQueue {
   readonly out: ReplyWriter = new ReplyWriter();
+  readonly streamed: StreamedReplies;
   /** The number of entries in the queue. */
   length = 0;
-  /** The size of the replies that wait for earlier ones. */
+  /** The size of the replies that wait for earlier ones, except for large replies. */
   waitingBytes = 0;
+  #largeWaitingBytes = 0;
   /** The number of reads to repeat, because they were overtaken or their replies were too large to buffer. */
   readsToRepeat = 0;
   /** The client has too much unread output. No command starts until the client has read it. */
@@ -45,8 +50,11 @@ export class ReplyQueue {
   readonly #socket: ClientSocket;
   readonly #send: (bytes: Uint8Array) => boolean;
   readonly #order: ShardOrder;
+  readonly #largeFromBytes: number;
 
-  constructor(socket: ClientSocket, order: ShardOrder) {
+  constructor(socket: ClientSocket, order: ShardOrder, memory: ReplyMemory) {
+    this.streamed = new StreamedReplies(socket, memory);
+    this.#largeFromBytes = memory.limits.largeBytes;
     this.#socket = socket;
     this.#send = (bytes) => socket.write(bytes);
     this.#order = order;
@@ -54,6 +62,11 @@ export class ReplyQueue {
 
   get empty(): boolean {
     return this.#first === undefined;
+  }
+
+  /** The size of the large replies that are being sent or that wait for earlier ones. */
+  get largeBytes(): number {
+    return this.streamed.bytes + this.#largeWaitingBytes;
   }
 
   /** Whether CLIENT REPLY OFF is in effect. */
@@ -100,7 +113,7 @@ export class ReplyQueue {
 
   /** Keeps a message that the client's running command has published, until `endCommand`. */
   pushOwn({ reply }: PushedMessage): void {
-    this.waitingBytes += replyBytes(reply);
+    this.#countWaiting(reply, 1);
     this.#ownMessages.push(reply);
   }
 
@@ -108,7 +121,7 @@ export class ReplyQueue {
   endCommand(): void {
     if (this.#ownMessages.length === 0) return;
     for (const reply of this.#ownMessages.splice(0)) {
-      this.waitingBytes -= replyBytes(reply);
+      this.#countWaiting(reply, -1);
       // Nothing may be queued after a blocking command.
       if (this.#first === undefined || this.#first instanceof DeferredReply) this.#write(reply);
       else this.#holdMessage(reply);
@@ -156,12 +169,12 @@ export class ReplyQueue {
    */
   complete(request: InFlightRequest): boolean {
     if (request !== this.#first) {
-      this.waitingBytes += replyBytes(request.reply as Reply);
+      this.#countWaiting(request.reply as Reply, 1);
       return false;
     }
     let entry: ReplyEntry | undefined = request;
     while (entry?.reply !== undefined) {
-      if (entry !== request) this.waitingBytes -= replyBytes(entry.reply);
+      if (entry !== request) this.#countWaiting(entry.reply, -1);
       this.#write(entry.reply);
       this.length -= 1;
       if (entry === this.#messagesAfter) this.#messagesAfter = undefined;
@@ -187,7 +200,7 @@ export class ReplyQueue {
       // A read whose reply was dropped for its size has been counted already.
       if (entry.droppedBytes === undefined) this.readsToRepeat += 1;
       if (entry.reply === undefined) continue;
-      this.waitingBytes -= replyBytes(entry.reply);
+      this.#countWaiting(entry.reply, -1);
       this.#order.started(entry);
       entry.drop();
     }
@@ -221,23 +234,33 @@ export class ReplyQueue {
     this.length = 0;
   }
 
-  /** Gives the encoded replies to the socket, and returns their size in bytes. */
+  /** Gives the encoded replies to the socket, and returns their size in bytes. Of a large reply it gives one piece. */
   flush(): number {
-    const bytes = this.out.length;
-    if (bytes > 0) this.out.drain(this.#send);
+    const { out, streamed } = this;
+    let bytes = streamed.sendPiece();
+    if (out.length > 0 && streamed.isEmpty) {
+      bytes += out.length;
+      out.drain(this.#send);
+    }
     this.#pendingBytes = this.#socket.pendingBytes;
-    this.isBackedUp = this.#pendingBytes > CONNECTION_OUTPUT_BYTES_PAUSE;
+    this.isBackedUp = this.#pendingBytes > CONNECTION_OUTPUT_BYTES_PAUSE || !streamed.isEmpty;
     return bytes;
   }
 
   /** The socket's output buffer has drained. */
   drained(): void {
     this.#pendingBytes = 0;
-    this.isBackedUp = false;
+    this.isBackedUp = !this.streamed.isEmpty;
+  }
+
+  #countWaiting(reply: Reply, sign: 1 | -1): void {
+    const bytes = replyBytes(reply);
+    if (bytes > this.#largeFromBytes) this.#largeWaitingBytes += sign * bytes;
+    else this.waitingBytes += sign * bytes;
   }
 
   #wait(reply: Reply): void {
-    this.waitingBytes += replyBytes(reply);
+    this.#countWaiting(reply, 1);
     this.enqueue(new ReplyEntry(reply));
   }
 
@@ -252,14 +275,24 @@ export class ReplyQueue {
     // otherwise be repeated immediately. The replies that wait for it are not counted, because they cannot be sent
     // before it.
     const oldest = request === this.#first;
+    const bytes = replyBytes(request.reply as Reply);
+    // A large reply is kept only if it can be sent at once, because only then does `ReplyMemory` limit it.
+    if (bytes > this.#largeFromBytes && !(oldest && this.streamed.isEmpty)) return true;
     const held = this.out.length + this.#pendingBytes + (oldest ? 0 : this.waitingBytes);
     if (held <= (oldest ? CONNECTION_OUTPUT_BYTES_PAUSE : 0)) return false;
-    return held + replyBytes(request.reply as Reply) > CONNECTION_OUTPUT_BYTES_MAX;
+    return held + bytes > CONNECTION_OUTPUT_BYTES_MAX;
   }
 
   #write(reply: Reply): void {
     // As in Redis, CLIENT REPLY does not suppress pub/sub messages or subscription confirmations.
-    if (this.#silent === 0 || reply.type === "push" || reply.type === "several") this.out.reply(reply);
-    else this.#silent -= 1;
+    if (reply.type === "push" || reply.type === "several") return this.out.reply(reply);
+    if (this.#silent > 0) {
+      this.#silent -= 1;
+      return;
+    }
+    const bytes = replyBytes(reply);
+    if (bytes <= this.#largeFromBytes) return this.out.reply(reply);
+    this.streamed.add(reply, bytes, this.out);
+    this.isBackedUp = true;
   }
 }

@@ -1,5 +1,6 @@
 import type { GroupId } from "../../../base/index.ts";
 import type { User } from "../../../execution/acl/index.ts";
+import type { ReplyMemory } from "../../../execution/admission/index.ts";
 import type { AsyncReply, CommandSpec, Reply } from "../../../execution/commands/index.ts";
 import { type AuthState, type InputBudget, RequestParser, type RespVersion } from "../../../execution/resp/index.ts";
 import type { PubSubClient, PushedMessage, Subscriber } from "../../pubsub/index.ts";
@@ -41,7 +42,7 @@ export interface ClientLoad {
   /** The replies that have not been given to the socket yet. `outputCapacityBytes` is the size of their buffer. */
   readonly outputBytes: number;
   readonly outputCapacityBytes: number;
-  /** The replies that wait for earlier replies. */
+  /** The replies that wait for earlier replies, and the large replies that are being sent. */
   readonly waitingBytes: number;
   /** The number of commands whose replies have not been written. */
   readonly pendingReplies: number;
@@ -101,7 +102,11 @@ export abstract class Client implements RequestOwner, PubSubClient {
     id: number,
     socket: ClientSocket,
     redirect: boolean,
-    { input, backlogs }: { readonly input: InputBudget; readonly backlogs: Backlogs<Client> },
+    {
+      input,
+      backlogs,
+      replyMemory,
+    }: { readonly replyMemory: ReplyMemory; readonly input: InputBudget; readonly backlogs: Backlogs<Client> },
     access: AuthState & { readonly initial: User | undefined },
     openedMs: number,
     nowMs: number,
@@ -114,7 +119,7 @@ export abstract class Client implements RequestOwner, PubSubClient {
     this.activeMs = nowMs;
     this.backlog = new InputBacklog(this, backlogs);
     this.parser = new RequestParser(input, access);
-    this.replies = new ReplyQueue(socket, this.order);
+    this.replies = new ReplyQueue(socket, this.order, replyMemory);
     this.user = access.initial;
   }
 
@@ -149,7 +154,7 @@ export abstract class Client implements RequestOwner, PubSubClient {
     this.order.wrote(group);
   }
 
-  /** The bytes of replies and messages that the kernel has not accepted yet. */
+  /** The bytes of replies and messages that the kernel has not accepted yet. Large replies are counted apart. */
   get unsentBytes(): number {
     return this.replies.out.length + this.replies.waitingBytes + this.socket.pendingBytes;
   }
@@ -174,7 +179,7 @@ export abstract class Client implements RequestOwner, PubSubClient {
       watched: transaction?.watched ?? 0,
       outputBytes: replies.out.length,
       outputCapacityBytes: replies.out.capacityBytes,
-      waitingBytes: replies.waitingBytes,
+      waitingBytes: replies.waitingBytes + replies.largeBytes,
       pendingReplies: replies.length,
     };
   }

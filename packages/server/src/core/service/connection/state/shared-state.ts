@@ -1,5 +1,6 @@
 import { type MemoryBudget, ROOMY_MEMORY_BUDGET } from "../../../base/index.ts";
 import { Access } from "../../../execution/acl/index.ts";
+import type { ReplyMemory } from "../../../execution/admission/index.ts";
 import type { CommandSpec, Reply } from "../../../execution/commands/index.ts";
 import type { InputBudget } from "../../../execution/resp/index.ts";
 import type { NodeApi } from "../../../node/index.ts";
@@ -89,6 +90,10 @@ export class SharedState {
       () => serverInfo.uptimeMs(),
       (count) => serverInfo.secrets.randomBytes(count),
     );
+  }
+
+  get replyMemory(): ReplyMemory {
+    return this.node.admission.replies;
   }
 
   /** The monotonic time. */

@@ -1,0 +1,143 @@
+import { type MemoryBudget, REPLY_BYTES_LEVEL_3_MAX } from "../../base/index.ts";
+
+const KIB = 1024;
+const MIB = 1024 * KIB;
+
+/** How large replies are handled. The simulator lowers these limits so that short runs reach them. */
+export interface LargeReplyLimits {
+  /**
+   * A reply above this size, as measured by `replyBytes`, is large. It is sent and stored in pieces. This limit and the
+   * next three decide how entries are applied, so they must be the same on all replicas for ever.
+   */
+  readonly largeBytes: number;
+  readonly pieceBytes: number;
+  /** The total size of the large replies that one shard keeps for retries. The newest is kept whatever its size. */
+  readonly keptBytesMax: number;
+  /** How long a shard keeps such a reply at most, in log time. */
+  readonly keptMs: number;
+  /** The soft limit of `ReplyMemory`. */
+  readonly memoryBytesMax: number;
+  /** The largest reply that this node builds for a read or receives for one. */
+  readonly readBytesMax: number;
+}
+
+export const LARGE_REPLY_LIMITS: LargeReplyLimits = {
+  // A value of the size that format level 2 allows is not large.
+  largeBytes: 8 * MIB + 64 * KIB,
+  // Encoding or copying a piece takes 0.3 to 10 ms.
+  pieceBytes: 1 * MIB,
+  keptBytesMax: 256 * MIB,
+  keptMs: 300_000,
+  memoryBytesMax: 256 * MIB,
+  readBytesMax: Number.POSITIVE_INFINITY,
+};
+
+/** Adapts the limits that replicas need not agree on to a node's memory budget. */
+export const replyLimitsFor = ({ totalBytes, outputBytes }: MemoryBudget): LargeReplyLimits => ({
+  ...LARGE_REPLY_LIMITS,
+  memoryBytesMax: Math.min(LARGE_REPLY_LIMITS.memoryBytesMax, Math.floor(outputBytes / 2)),
+  readBytesMax: Math.floor(totalBytes / 4),
+});
+
+/** A client that takes no piece of its reply for this long is disconnected. */
+export const REPLY_STALL_MS_MAX = 60_000;
+/** Reads stop waiting when the memory has been full for this long, which is longer than a stalled client can hold it. */
+export const REPLY_MEMORY_WAIT_MS_MAX: number = REPLY_STALL_MS_MAX + 30_000;
+/** The interval at which waiting reads are woken although the memory is still full, so that they can give up. */
+const WAKE_MS = 500;
+
+/**
+ * Accounts for the large replies that a node holds. A reply is built whole, so that it shows one log position, and its
+ * size is not known in advance. The limit is therefore soft: another reply may be built as long as the total is below
+ * it. There are three kinds of holders:
+ * - `client`: a reply that is being received from another node or sent to a client.
+ * - `peer`: a reply that another node has yet to fetch. These never keep the node from receiving, because two nodes
+ *   would otherwise wait for each other.
+ * - Collectors, which combine the replies of several shards (`collect`). They never make a read wait, because they are
+ *   waiting for reads themselves.
+ */
+export class ReplyMemory {
+  readonly limits: LargeReplyLimits;
+  /** No read may produce a large reply now. */
+  isFull = false;
+  readonly #bytes = { client: 0, peer: 0 };
+  #collectedBytes = 0;
+  #waiting: (() => void)[] = [];
+  #nowMs = 0;
+  #fullSinceMs = 0;
+  #wokenMs = 0;
+
+  constructor(limits: LargeReplyLimits = LARGE_REPLY_LIMITS) {
+    this.limits = limits;
+  }
+
+  /** The size of all large replies that the node holds. */
+  get bytes(): number {
+    return this.#bytes.client + this.#bytes.peer + this.#collectedBytes;
+  }
+
+  /** Whether the node may start to receive another large reply. */
+  get mayReceive(): boolean {
+    return this.#bytes.client < this.limits.memoryBytesMax;
+  }
+
+  /** The memory has been full for so long that reads should fail instead of waiting. */
+  get isStuck(): boolean {
+    return this.isFull && this.#nowMs - this.#fullSinceMs >= REPLY_MEMORY_WAIT_MS_MAX;
+  }
+
+  /** Writes cannot wait for memory, because they have taken effect. Their replies are bounded by this hard limit. */
+  get hardBytesMax(): number {
+    return this.limits.memoryBytesMax + REPLY_BYTES_LEVEL_3_MAX;
+  }
+
+  take(holder: "client" | "peer", bytes: number): void {
+    this.#bytes[holder] += bytes;
+    if (this.isFull) return;
+    this.isFull = this.#bytes.client + this.#bytes.peer >= this.limits.memoryBytesMax;
+    this.#fullSinceMs = this.#nowMs;
+  }
+
+  release(holder: "client" | "peer", bytes: number): void {
+    this.#bytes[holder] -= bytes;
+    this.isFull = this.#bytes.client + this.#bytes.peer >= this.limits.memoryBytesMax;
+    this.#fullSinceMs = this.#nowMs;
+    if (!this.isFull) this.#wake();
+  }
+
+  /**
+   * Lets a collector that holds `heldBytes` grow by `bytes`. Returns false if it must fail instead, because the other
+   * collectors hold too much. The collector must call `endCollecting` with everything that it was granted.
+   */
+  collect(heldBytes: number, bytes: number): boolean {
+    const isLarge = heldBytes + bytes > this.limits.largeBytes;
+    if (isLarge && this.#collectedBytes - heldBytes >= this.limits.memoryBytesMax) return false;
+    this.#collectedBytes += bytes;
+    return true;
+  }
+
+  endCollecting(heldBytes: number): void {
+    this.#collectedBytes -= heldBytes;
+  }
+
+  /**
+   * Calls `wake` once, when the memory is no longer full or after a short time. `wake` may be called inside `release`,
+   * so it must only queue work.
+   */
+  wait(wake: () => void): void {
+    this.#waiting.push(wake);
+  }
+
+  tick(nowMs: number): void {
+    this.#nowMs = nowMs;
+    if (nowMs - this.#wokenMs >= WAKE_MS) this.#wake();
+  }
+
+  #wake(): void {
+    this.#wokenMs = this.#nowMs;
+    if (this.#waiting.length === 0) return;
+    const waiting = this.#waiting;
+    this.#waiting = [];
+    for (const wake of waiting) wake();
+  }
+}
