@@ -25,7 +25,9 @@ const family = (name: string, make: Make): Sabotage => ({
 });
 
 /** Each process hashes fields with its own seed. */
-export const hashSeedPerProcess: Sabotage = family("hash", (_, wallMs) => ({ seeds: [Math.floor(wallMs()), 1] }));
+export const hashSeedPerProcess: Sabotage = family("hash", (_, wallMs) => ({
+  seedsOf: () => [Math.floor(wallMs()), 1],
+}));
 
 /** Hash fields expire by the local clock of the host that applies the entry. */
 export const fieldsByLocalClock: Sabotage = {

@@ -114,7 +114,7 @@ function watchPages(values: CollectionPages, rows: string[]): CollectionPages {
     paging: values.paging,
     charge: (bytes) => values.charge(bytes),
     random: () => values.random(),
-    seeds: values.seeds,
+    seedsOf: (slot) => values.seedsOf(slot),
   };
 }
 

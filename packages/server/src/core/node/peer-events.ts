@@ -113,7 +113,7 @@ export class PeerEvents implements PeerLinksHandler {
         return deps.requests.replyReceiver.onPiece(from, message.piece);
       case MessageTag.hints:
         deps.map.peerHas(from, message.hints.mapVersion);
-        deps.upgrade.heard(from, message.hints.levels);
+        deps.upgrade.heard(from, message.hints.levels, message.hints.hashSeeds);
         return deps.hints.receive(from, message.hints);
       case MessageTag.mapRequest:
         return deps.map.sendTo(from);

@@ -2,6 +2,7 @@ import { bytesEqual, databaseOf, LEVEL_1, type Slot } from "../../base/index.ts"
 import { newRow, RowKind } from "../../storage/store/index.ts";
 import { copyValue } from "./collections/copy.ts";
 import { moveValue } from "./collections/exclusive-id.ts";
+import { copyRehashed, needsRehash } from "./collections/rehash.ts";
 import { READS_NO_VALUE } from "./costs.ts";
 import { databaseNamed, LEVEL_OF_DATABASES, SAME_OBJECTS } from "./databases.ts";
 import { defineCommands } from "./define.ts";
@@ -85,6 +86,12 @@ function rename(
   if (onlyNew && target !== null) return ZERO;
   if (!bytesEqual(from, to)) {
     const [before, after] = [slotFor(slot, from), slotFor(slot, to)];
+    if (needsRehash(context, row, before, after)) {
+      const copied = copyRehashed(context, { slot, key: from }, row, { slot, key: to });
+      if (copied !== OK) return copied;
+      context.delete(slot, from);
+      return onlyNew ? ONE : OK;
+    }
     // A collection's pages are stored under the slot of its key, so they must be copied if the slot changes.
     const moved = before === after ? moveValue(context, before, from, row) : copyValue(context, before, row, after);
     if (moved === undefined) return NOT_RESIDENT;
@@ -280,6 +287,10 @@ export const genericCommands: readonly CommandSpec[] = defineCommands("generic",
       if (row === undefined || target === undefined) return NOT_RESIDENT;
       if (databaseOf(at) === databaseOf(slot) && bytesEqual(from, to)) return SAME_OBJECTS;
       if (row === null || (target !== null && !options.replaces)) return ZERO;
+      if (needsRehash(context, row, slotFor(slot, from), slotFor(at, to))) {
+        const copied = copyRehashed(context, { slot, key: from }, row, { slot: at, key: to });
+        return copied === OK ? ONE : copied;
+      }
       const copy = copyValue(context, slotFor(slot, from), row, slotFor(at, to));
       if (copy === undefined) return NOT_RESIDENT;
       context.put(

@@ -36,8 +36,8 @@ export class OverlayPages implements CollectionPages {
     return this.#under.pages.charge(bytes);
   }
 
-  get seeds(): readonly [number, number] {
-    return this.#under.pages.seeds;
+  seedsOf(slot: Slot): readonly [number, number] {
+    return this.#under.pages.seedsOf(slot);
   }
 
   page(slot: Slot, valueId: number, page: number): Uint8Array | undefined {

@@ -101,8 +101,8 @@ export interface CollectionPages {
   allocateValueId(): number;
   /** Returns a random number in [0, 1). In a write, every replica gets the same number. */
   random(): number;
-  /** The seeds for hashing members, which keep clients from choosing members that collide. */
-  readonly seeds: readonly [number, number];
+  /** The seeds for hashing the members of the slot's keys. They keep clients from choosing members that collide. */
+  seedsOf(slot: Slot): readonly [number, number];
 }
 
 /** An in-place change to a row's payload. */

@@ -106,7 +106,8 @@ export class ShardPages implements CollectionPages {
     return this.#budget.charge(bytes);
   }
 
-  get seeds(): readonly [number, number] {
+  /** All slots of a shard have the same seeds. */
+  seedsOf(_slot: Slot): readonly [number, number] {
     return this.#seeds;
   }
 

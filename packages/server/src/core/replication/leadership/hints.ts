@@ -57,7 +57,7 @@ export interface LeaderHintsDependencies {
   readonly log: Pick<Log, "last">;
   readonly map: CurrentMap;
   readonly replicas: ReadonlyMap<GroupId, Replica>;
-  readonly upgrade: Pick<Upgrade, "levels">;
+  readonly upgrade: Pick<Upgrade, "levels" | "hashSeeds">;
 }
 
 /**
@@ -179,9 +179,9 @@ export class LeaderHints {
     }
     const map = this.#at.map.current;
     const draining = this.eligibility.isIneligible;
-    const { levels } = this.#at.upgrade;
+    const { levels, hashSeeds } = this.#at.upgrade;
     const wallMs = env.wallMs();
-    const message = encodeHints({ mapVersion: map.version, draining, groups, wallMs, abstains, levels });
+    const message = encodeHints({ mapVersion: map.version, draining, groups, wallMs, abstains, levels, hashSeeds });
     for (const node of map.nodes.keys()) {
       // Each link gets its own copy of the message.
       if (node !== self && links.isUp(node)) links.send(node, message.slice());

@@ -135,6 +135,8 @@ export interface Hints {
   readonly abstains?: readonly GroupId[];
   /** Undefined if the sender predates format levels. */
   readonly levels?: NodeLevels | undefined;
+  /** See `Upgrade.hashSeeds`. Undefined if the sender predates format level 3. */
+  readonly hashSeeds?: readonly [number, number];
 }
 
 /** A Pub/Sub message. Channels and shard channels have separate namespaces. */
@@ -367,7 +369,9 @@ export function encodeHints(hints: Hints): Uint8Array {
   encodeLevels(out, levels);
   for (const { databases } of hints.groups) if (databases !== undefined) encodeDatabaseHints(out, databases);
   for (const { level } of hints.groups) if (level !== undefined) out.u16(level);
-  if (levels.created !== undefined) out.u16(levels.created);
+  if (hints.hashSeeds === undefined) return out.view();
+  out.u16(levels.created ?? 0);
+  for (const seed of hints.hashSeeds) out.u32(seed);
   return out.view();
 }
 
@@ -426,8 +430,10 @@ export function decodeHints(input: ByteReader): Hints {
   const levels = input.remaining === 0 ? undefined : decodeLevels(input);
   if (input.remaining > 0) for (const hint of groups) hint.databases = decodeDatabaseHints(input);
   if (input.remaining > 0) for (const hint of groups) hint.level = input.u16();
-  const created = input.remaining > 0 && { created: input.u16() };
-  return { mapVersion, draining, groups, wallMs, abstains, ...(levels && { levels: { ...levels, ...created } }) };
+  const hints = { mapVersion, draining, groups, wallMs, abstains, ...(levels && { levels }) };
+  if (levels === undefined || input.remaining === 0) return hints;
+  const created = input.u16();
+  return { ...hints, levels: created === 0 ? levels : { ...levels, created }, hashSeeds: [input.u32(), input.u32()] };
 }
 
 export function encodeMapRequest(): Uint8Array {

@@ -1,4 +1,13 @@
-import { ByteWriter, type GroupId, LEVEL_1, type Level, META_GROUP, mark, type NodeId } from "../../base/index.ts";
+import {
+  ByteWriter,
+  type GroupId,
+  LEVEL_1,
+  LEVEL_3,
+  type Level,
+  META_GROUP,
+  mark,
+  type NodeId,
+} from "../../base/index.ts";
 import type { Env, PeerLinks } from "../../env/index.ts";
 import { encodeLevel, InternalRequest, RAISE_LEVEL } from "../../execution/state-machine/index.ts";
 import type { CurrentMap, DirectoryLevels, NodeInfo, NodeLevels } from "../cluster/index.ts";
@@ -38,6 +47,7 @@ export class Upgrade {
   /** Replicas that have proposed a higher level and do not know the outcome yet. */
   readonly #proposed: Set<Replica> = new Set();
   readonly #startedMs: number;
+  #hashSeeds: readonly [number, number];
   /** When the link to each previously connected node last went down. */
   readonly #missedMs: Map<NodeId, number> = new Map();
 
@@ -45,6 +55,16 @@ export class Upgrade {
     this.#at = at;
     this.#directory = directory;
     this.#startedMs = at.env.monotonicMs();
+    this.#hashSeeds = this.#drawSeeds();
+  }
+
+  /**
+   * The seeds with which a shard hashes members if this node raises it from level 1 to level 3. Each node draws random
+   * seeds and keeps the lowest that it hears of. A level is raised after all nodes have reported, so the shards of a
+   * new cluster get the same seeds. Different seeds are only slower, for commands that combine or copy collections.
+   */
+  get hashSeeds(): readonly [number, number] {
+    return this.#hashSeeds;
   }
 
   /** The levels that this node reports to its peers. */
@@ -72,7 +92,8 @@ export class Upgrade {
     return [this.#directory.marks, ...this.#said.values()].every((marks) => (marks?.created ?? LEVEL_1) >= level);
   }
 
-  heard(from: NodeId, levels: NodeLevels | undefined): void {
+  heard(from: NodeId, levels: NodeLevels | undefined, hashSeeds?: readonly [number, number]): void {
+    if (hashSeeds !== undefined && hashSeeds[0] < this.#hashSeeds[0]) this.#hashSeeds = hashSeeds;
     this.#said.set(from, levels);
     if (levels !== undefined) this.#directory.raise(levels.least, levels.without);
   }
@@ -188,13 +209,14 @@ export class Upgrade {
     return Math.min(newest, Math.max(marked, inForce));
   }
 
-  /**
-   * Generates the seeds with which the shard hashes the fields of hashes and the members of sets from this level on.
-   */
-  #hashSeeds(): Uint8Array {
+  #drawSeeds(): readonly [number, number] {
+    return [this.#at.env.random32() >>> 0, this.#at.env.random32() >>> 0];
+  }
+
+  /** At level 2 each shard has seeds of its own, as in release 0.2.0. */
+  #encodeSeeds(level: Level): Uint8Array {
     const out = new ByteWriter(8);
-    out.u32(this.#at.env.random32());
-    out.u32(this.#at.env.random32());
+    for (const seed of level >= LEVEL_3 ? this.#hashSeeds : this.#drawSeeds()) out.u32(seed);
     return out.copy();
   }
 
@@ -203,7 +225,7 @@ export class Upgrade {
     mark("upgrade: a level is raised");
     this.#proposed.add(replica);
     // The outcome does not matter: if the level has not been raised, the next tick proposes it again.
-    const request = new InternalRequest(RAISE_LEVEL, [encodeLevel(level), this.#hashSeeds()], () =>
+    const request = new InternalRequest(RAISE_LEVEL, [encodeLevel(level), this.#encodeSeeds(level)], () =>
       this.#proposed.delete(replica),
     );
     replica.requests.submitWrite(request, request.args);

@@ -18,6 +18,7 @@ export abstract class CollectionReader extends StoredValue {
   /** The hash of the member that was last passed to `seek`. */
   protected readonly hashed: Uint8Array = new Uint8Array(6);
   #context: CommandContext | undefined;
+  #slot: Slot = 0 as Slot;
 
   constructor(type: CollectionType) {
     super(type.shapes);
@@ -34,7 +35,8 @@ export abstract class CollectionReader extends StoredValue {
     const row = rowOf(context, slot, key, this.type);
     if (row === null) return false;
     this.#context = context;
-    this.open(row.payload, context.pages, slotFor(slot, key));
+    this.#slot = slotFor(slot, key);
+    this.open(row.payload, context.pages, this.#slot);
     return true;
   }
 
@@ -45,7 +47,7 @@ export abstract class CollectionReader extends StoredValue {
 
   /** Moves the cursor of a tree in hash order to a member. Returns false if the member does not exist. */
   seek(member: Uint8Array, tree: Cursor = this.tree): boolean {
-    hashMember(member, this.hashed, this.context.pages.seeds);
+    hashMember(member, this.hashed, this.context.pages.seedsOf(this.#slot));
     return tree.seek(this.hashed, member);
   }
 

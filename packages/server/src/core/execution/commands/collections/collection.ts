@@ -117,7 +117,7 @@ export class Collection {
 
   /** Returns the hash by which a member is ordered. The result is valid until the next call. */
   hash(member: Uint8Array): Uint8Array {
-    hashMember(member, hashed, this.context.pages.seeds);
+    hashMember(member, hashed, this.context.pages.seedsOf(this.slot));
     return hashed;
   }
 

@@ -2,6 +2,7 @@ import { bytesEqual, EMPTY_BYTES, type Slot } from "../../../base/index.ts";
 import { ElementBatch, forEachMerged, missPage, type Tree } from "../../../storage/btree/index.ts";
 import { defineCommands } from "../define.ts";
 import { array, integer } from "../replies.ts";
+import { slotFor } from "../slots.ts";
 import { NONDETERMINISTIC_OUTPUT, UNORDERED } from "../tips.ts";
 import {
   ALL_KEYS,
@@ -21,6 +22,7 @@ import { InPlaceEditor } from "./in-place-editor.ts";
 import { eachRandom, parseCount, parseInteger, scanMembers, scanOptions } from "./members.ts";
 import { numkeysLayout } from "./numkeys.ts";
 import { packer } from "./packer.ts";
+import { boundOf, inOrderOf } from "./rehash.ts";
 import { HASH_BYTES } from "./sorted-set.ts";
 import { cardOptions } from "./sorted-set-combine.ts";
 import { openForOverwrite } from "./sorted-set-store.ts";
@@ -148,17 +150,28 @@ function randomMembers(context: CommandContext, slot: Slot, args: Args): Reply {
 
 type Operation = "union" | "inter" | "diff";
 
-/** Opens the sets at all keys, with undefined for a key that does not exist. */
-function setsOf(context: CommandContext, slot: Slot, keys: Args): (Collection | undefined)[] {
+/**
+ * Opens the sets at all keys, in the hash order of the key `target`. Returns undefined for a key that does not exist.
+ */
+function setsOf(
+  context: CommandContext,
+  slot: Slot,
+  keys: Args,
+  operation: Operation,
+  target = arg(keys, 0),
+): (Tree | undefined)[] {
   const exists = keys.map((key) => context.get(slot, key) !== undefined);
   if (exists.includes(false)) missPage();
-  return keys.map((key) => findCollection(context, slot, key, SET));
+  const sets = keys.map((key) => openCollection(context, slot, key, SET));
+  const sources = sets.map((set) => ({ tree: set.tree, slot: set.slot, hasScores: false }));
+  const trees = inOrderOf(context, slotFor(slot, target), sources, boundOf(sources, operation));
+  return sets.map(({ row }, at) => (row === null ? undefined : trees[at]));
 }
 
 /** Returns the resulting members in hash order. An intersection stops after `limit` members, unless `limit` is 0. */
-function combine(sets: readonly (Collection | undefined)[], operation: Operation, limit = 0): ElementBatch {
+function combine(sets: readonly (Tree | undefined)[], operation: Operation, limit = 0): ElementBatch {
   const found = new ElementBatch(HASH_BYTES);
-  const trees = sets.flatMap((set) => (set === undefined ? [] : [set.tree]));
+  const trees = sets.filter((set) => set !== undefined);
   if (operation === "union") {
     forEachMerged(trees, ([at]) => {
       const tree = trees[at as number] as Tree;
@@ -181,7 +194,7 @@ const combineAndReply =
   (operation: Operation): Handler =>
   (context, slot, args) => {
     const found = new ReplyItems();
-    const members = combine(setsOf(context, slot, args), operation);
+    const members = combine(setsOf(context, slot, args, operation), operation);
     for (let at = 0; at < members.count; at += 1) found.bulk(members.tailOf(at));
     return { type: "set", items: found.items };
   };
@@ -189,7 +202,7 @@ const combineAndReply =
 const combineAndStore =
   (operation: Operation): Handler =>
   (context, slot, args) => {
-    const members = combine(setsOf(context, slot, args.slice(1)), operation);
+    const members = combine(setsOf(context, slot, args.slice(1), operation, arg(args, 0)), operation);
     const set = openForOverwrite(context, slot, arg(args, 0), SET);
     set.tree.fill(members, members.asGiven());
     if (members.count > 0) set.save();
@@ -468,7 +481,7 @@ export const setCommands: readonly CommandSpec[] = defineCommands("set", [
     ...numkeysLayout(0),
     run: (context, slot, args) => {
       const { keys, limit } = cardOptions(args);
-      return integer(combine(setsOf(context, slot, keys), "inter", limit).count);
+      return integer(combine(setsOf(context, slot, keys, "inter"), "inter", limit).count);
     },
   },
 ]);

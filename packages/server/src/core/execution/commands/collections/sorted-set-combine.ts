@@ -5,12 +5,14 @@ import { defineCommands } from "../define.ts";
 import { err, NOT_AN_INTEGER } from "../errors.ts";
 import { word } from "../keywords.ts";
 import { array, integer } from "../replies.ts";
+import { slotFor } from "../slots.ts";
 import { WRONG_TYPE } from "../string-row.ts";
 import type { CommandContext, CommandSpec, Handler } from "../types.ts";
 import { arg, throwSyntaxError } from "./arguments.ts";
 import { Collection, ReplyError, ReplyItems } from "./collection.ts";
 import { parseIntegerAtLeast } from "./members.ts";
 import { NUMKEYS_POSITIVE, numkeysLayout, parseNumkeys, TOO_MANY_KEYS } from "./numkeys.ts";
+import { boundOf, inOrderOf, type Members } from "./rehash.ts";
 import { parseScore, SCORE_KEY_BYTES, scoreKey, scoreOfKey } from "./score.ts";
 import { double, HASH_BYTES, inOrderOfScores, SortedSet } from "./sorted-set.ts";
 import { storeSet } from "./sorted-set-store.ts";
@@ -62,24 +64,35 @@ function combination(name: string, operation: Operation, args: Args, from: numbe
 interface Source {
   /** The members in hash order, which is the same for all inputs. */
   readonly tree: Tree;
+  /** The number of members at the key. The tree may lack those that cannot affect the result. */
+  readonly count: number;
   /** Returns the score of the member at the tree's cursor. */
   score(): number;
 }
 
 const EMPTY = new TreeValue(SET.shapes, undefined, NO_STORE, 0 as Slot).tree(0);
 
-function sourcesOf(context: CommandContext, slot: Slot, keys: Args): Source[] {
+/** Opens the inputs at all keys, in the hash order of the key `target`. */
+function sourcesOf(
+  context: CommandContext,
+  slot: Slot,
+  keys: Args,
+  operation: Operation,
+  target = arg(keys, 0),
+): Source[] {
   const rows = keys.map((key) => context.get(slot, key));
   if (rows.includes(undefined)) missPage();
-  return keys.map((key, at) => {
+  const inputs = keys.map((key, at): Members => {
     const row = rows[at] ?? null;
-    if (row === null) return { tree: EMPTY, score: () => 0 };
-    if (row.kind === RowKind.sortedSet) {
-      const tree = new SortedSet(new Collection(context, slot, key, SORTED_SET, row)).inHashOrder;
-      return { tree, score: () => scoreOfKey(tree.value) };
-    }
-    if (row.kind !== RowKind.set) throw new ReplyError(WRONG_TYPE);
-    return { tree: new Collection(context, slot, key, SET, row).tree, score: () => 1 };
+    if (row === null) return { tree: EMPTY, slot, hasScores: false };
+    const hasScores = row.kind === RowKind.sortedSet;
+    if (!hasScores && row.kind !== RowKind.set) throw new ReplyError(WRONG_TYPE);
+    const value = new Collection(context, slot, key, hasScores ? SORTED_SET : SET, row);
+    return { tree: hasScores ? new SortedSet(value).inHashOrder : value.tree, slot: value.slot, hasScores };
+  });
+  return inOrderOf(context, slotFor(slot, target), inputs, boundOf(inputs, operation)).map((tree, at) => {
+    const input = inputs[at] as Members;
+    return { tree, count: input.tree.count, score: input.hasScores ? () => scoreOfKey(tree.value) : () => 1 };
   });
 }
 
@@ -108,8 +121,7 @@ const withWeights = (sources: readonly Source[], weights: readonly number[]): We
   sources.map((source, at) => ({ source, weight: weights[at] as number }));
 
 /** Redis adds scores in this order. The order decides how a sum is rounded, and what infinities of both signs give. */
-const smallestFirst = (one: WeightedSource, other: WeightedSource): number =>
-  one.source.tree.count - other.source.tree.count;
+const smallestFirst = (one: WeightedSource, other: WeightedSource): number => one.source.count - other.source.count;
 
 function union(sources: readonly Source[], { weights, aggregate }: Combination, level: Level): ElementBatch {
   const members = found();
@@ -154,8 +166,14 @@ function subtract([first, ...others]: readonly Source[]): ElementBatch {
   return members;
 }
 
-function combine(context: CommandContext, slot: Slot, operation: Operation, given: Combination): ElementBatch {
-  const sources = sourcesOf(context, slot, given.keys);
+function combine(
+  context: CommandContext,
+  slot: Slot,
+  operation: Operation,
+  given: Combination,
+  target?: Uint8Array,
+): ElementBatch {
+  const sources = sourcesOf(context, slot, given.keys, operation, target);
   if (operation === "union") return union(sources, given, context.level);
   return operation === "inter" ? intersect(sources, given) : subtract(sources);
 }
@@ -181,7 +199,7 @@ const combineAndStore =
   (name: string, operation: Operation): Handler =>
   (context, slot, args) => {
     const given = combination(name, operation, args, 1);
-    const members = combine(context, slot, operation, given);
+    const members = combine(context, slot, operation, given, arg(args, 0));
     return storeSet(context, slot, arg(args, 0), (set) => set.fill(members));
   };
 
@@ -307,7 +325,7 @@ export const combineCommands: readonly CommandSpec[] = defineCommands("sorted-se
     run: (context, slot, args) => {
       const { keys, limit } = cardOptions(args);
       const given: Combination = { keys, weights: keys.map(() => 1), aggregate: "sum", withScores: false };
-      return integer(intersect(sourcesOf(context, slot, keys), given, limit).count);
+      return integer(intersect(sourcesOf(context, slot, keys, "inter"), given, limit).count);
     },
   },
 ]);

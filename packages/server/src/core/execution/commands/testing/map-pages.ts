@@ -10,7 +10,7 @@ export class MapPages implements CollectionPages {
   readonly pages: Map<string, Uint8Array> = new Map();
   /** The pages that the test treats as not in memory. */
   readonly absent: Set<string> = new Set();
-  readonly seeds: readonly [number, number] = [3, 4];
+  seedsOf: CollectionPages["seedsOf"] = () => [3, 4];
   #values = 0;
   paging: Paging = PAGING;
   #draws = 0;
