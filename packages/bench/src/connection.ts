@@ -5,7 +5,7 @@
 // which adds the cost of the commands and their rows.
 
 import { encodeCommand } from "@sherd/client/protocol";
-import { groupId, LEVEL_NEWEST, nodeId } from "sherd/core/base";
+import { groupId, LARGE_REQUEST_LIMITS, LEVEL_NEWEST, nodeId, REQUEST_LIMITS } from "sherd/core/base";
 import { ReplyMemory } from "sherd/core/execution/admission";
 import { type CommandContext, OK, type Reply } from "sherd/core/execution/commands";
 import type { NodeApi, Request } from "sherd/core/node";
@@ -65,6 +65,8 @@ class FakeNode {
     return {
       id,
       mapIsCurrent: true,
+      requestLimits: REQUEST_LIMITS,
+      largeRequests: LARGE_REQUEST_LIMITS,
       map: undefined as never,
       shardOf: () => groupId(1),
       leaderOf: () => undefined,

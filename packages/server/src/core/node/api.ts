@@ -1,4 +1,4 @@
-import type { GroupId, NodeId, Slot } from "../base/index.ts";
+import { type GroupId, type LargeRequestLimits, type NodeId, type RequestLimits, type Slot } from "../base/index.ts";
 import type { AdmissionControl } from "../execution/admission/index.ts";
 import type { Reply } from "../execution/commands/index.ts";
 import type { ClusterMap, ClusterSettings } from "../replication/cluster/index.ts";
@@ -42,9 +42,13 @@ export interface NodeApi {
    * a MOVED reply if `request.redirect` is set.
    *
    * Reads and writes take different paths and can overtake each other. The caller must therefore hold back a read while
-   * an earlier write of the same connection to the same shard is in flight, and the other way round.
+   * an earlier write of the same connection to the same shard is in flight, and the other way round. A large request
+   * (see `isLargeRequest`) has no order with any other, so the caller must send it alone.
    */
   execute(request: Request): void;
+  /** What clients may send at the cluster's format level. The limits rise when an upgrade finishes. */
+  readonly requestLimits: RequestLimits;
+  readonly largeRequests: LargeRequestLimits;
   /** Admission control. The caller must be admitted before it does expensive work or executes an expensive write. */
   readonly admission: Pick<AdmissionControl, "run" | "begin" | "end" | "replies">;
   /** Estimates the bytes that a write makes each replica read or copy beyond its arguments, or 0 if it is cheap. */

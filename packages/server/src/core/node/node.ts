@@ -1,4 +1,13 @@
-import type { GroupId, NodeId, Slot } from "../base/index.ts";
+import {
+  type GroupId,
+  type LargeRequestLimits,
+  LEVEL_2,
+  LEVEL_3,
+  type NodeId,
+  type RequestLimits,
+  requestLimitsAt,
+  type Slot,
+} from "../base/index.ts";
 import type { Env } from "../env/index.ts";
 import type { AdmissionControl } from "../execution/admission/index.ts";
 import { type Reply, SLOT_NOT_SERVED } from "../execution/commands/index.ts";
@@ -30,6 +39,8 @@ export class Node implements NodeApi {
   readonly log: Log;
   readonly admission: AdmissionControl;
   readonly components: NodeComponents;
+  readonly largeRequests: LargeRequestLimits;
+  requestLimits: RequestLimits;
 
   constructor(options: NodeOptions) {
     this.id = options.self.id;
@@ -38,6 +49,18 @@ export class Node implements NodeApi {
     this.log = options.log;
     this.components = wireNode(options);
     this.admission = this.components.admission;
+    this.largeRequests = this.components.largeRequests;
+    // The limits of a new cluster apply before its groups have raised their level. Its first writes wait for that.
+    const currentLimits = (): RequestLimits => {
+      const isAtLevel3 =
+        options.levels.marks.least >= LEVEL_3 || this.components.upgrade.obstacleTo(LEVEL_3) === undefined;
+      return requestLimitsAt(isAtLevel3 ? LEVEL_3 : LEVEL_2);
+    };
+    this.requestLimits = currentLimits();
+    this.onTick(() => {
+      this.requestLimits = currentLimits();
+      return undefined;
+    });
   }
 
   // --- Topology

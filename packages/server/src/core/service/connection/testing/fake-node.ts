@@ -9,11 +9,15 @@ import {
   groupId,
   hashSlotOf,
   inDatabase,
+  LARGE_REQUEST_LIMITS,
+  type LargeRequestLimits,
   LEVEL_NEWEST,
   latin1,
   latin1Bytes,
   type NodeId,
   nodeId,
+  REQUEST_LIMITS,
+  type RequestLimits,
   replicaId,
   SLOT_COUNT,
   type Slot,
@@ -64,6 +68,8 @@ export const hexId = (n: number): NodeId => nodeId(n.toString(16).padStart(40, "
  * A node without a log, peers or a disk, which runs commands on a Map. It keeps only a real node's ordering guarantees.
  */
 export class FakeNode implements NodeApi {
+  requestLimits: RequestLimits = REQUEST_LIMITS;
+  largeRequests: LargeRequestLimits = LARGE_REQUEST_LIMITS;
   readonly id: NodeId;
   map: ClusterMap;
   readonly rows: Map<string, Row>;
