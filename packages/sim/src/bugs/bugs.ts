@@ -1,6 +1,7 @@
 import type { EngineKind } from "../engine/index.ts";
 import { readQueuedTwice, slicedReadNotRestarted } from "./admission-bugs.ts";
 import { entryPositionLost, rejectedOnCacheMiss, versionOfEntry } from "./applying-bugs.ts";
+import { blockingReadBugs } from "./blocking-read-bugs.ts";
 import type { Bug } from "./bug.ts";
 import { USUAL } from "./command-names.ts";
 import { allDatabasesFlushed, slotOfFirstKey, swapsForgotten } from "./database-bugs.ts";
@@ -486,6 +487,7 @@ export const bugs: readonly Bug[] = [
     profile: "calm",
     foundBySeed: 1n,
   },
+  ...blockingReadBugs,
   ...memberBugs,
   ...modelBugs,
   ...retryBugs,

@@ -206,6 +206,8 @@ export class Boot {
           replies: sizes.replies,
           clockCheckBytes: sizes.clockCheckBytes,
           warmedFromKeys: 0,
+          // Commands wait for rows in place from their first restart on, or in some processes from their third.
+          waitFromWorkBytes: this.#options.random.stream("waits").pick([0, 0, 50_000]),
         },
         admissionLimits: sizes.admission,
       },

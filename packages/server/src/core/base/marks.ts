@@ -82,6 +82,7 @@ export const MARKS = [
   "staging: command assembled",
   "staging: parts loaded",
   "state machine: command exceeds its limits",
+  "state machine: command waits for a row in place",
   "state machine: rows of a transaction were evicted",
   "state machine: transaction yields",
   "store: corrupt keyspace rewritten from memory",

@@ -4,10 +4,11 @@ import type { Keyspace, Store } from "../../storage/store/index.ts";
 import type { AdmissionControl } from "../admission/index.ts";
 import type { CommandSpec, NOT_RESIDENT, Reply } from "../commands/index.ts";
 import type { AppliedState } from "./applied.ts";
+import type { CommandLimits } from "./command-limits.ts";
 import type { KeyCounts } from "./counts.ts";
 import type { CommandView } from "./entry.ts";
 import type { ShardOperation } from "./opcodes.ts";
-import type { CommandLimits, RowContext } from "./row-context.ts";
+import type { RowContext } from "./row-context.ts";
 
 /**
  * A replicated feature of a shard. It brings its own log operations, stored state, check before commands and leader

@@ -33,6 +33,7 @@ export {
   FAR_AHEAD,
   isSessionNumbers,
 } from "./client-sessions.ts";
+export { COMMAND_LIMITS, type CommandLimits } from "./command-limits.ts";
 export { assembledBytesOf, CommandSplitter, decodeAssembledCommand, decodeCommandPart } from "./command-parts.ts";
 export {
   type CommandOrigin,
@@ -97,7 +98,7 @@ export { newShardRows } from "./new-shard.ts";
 export { isKeyRead, Opcode } from "./opcodes.ts";
 export { decodeReply, encodeReply } from "./reply.ts";
 export { piecesOf, ReplyAssembler } from "./reply-pieces.ts";
-export { COMMAND_LIMITS, type CommandLimits } from "./row-context.ts";
+export type { Restarts } from "./restarts.ts";
 export {
   SESSION_ERROR,
   SESSION_LIMITS,

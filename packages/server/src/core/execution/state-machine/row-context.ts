@@ -51,8 +51,6 @@ const LOST_PAGE = err(
   "a key of this command has lost data, because release 0.2.0 let it share pages with another key; nothing was done. Delete the key or restore it from a backup. `sherd check --data` lists such keys.",
 );
 
-export { COMMAND_LIMITS, type CommandLimits } from "./command-limits.ts";
-
 /**
  * A command's view of the rows. It hides expired keys, maintains the key counts, records missing rows and charges the
  * command's work. Expiry is judged by log time, and for a read also by the leader's clock. Once a command exceeds a

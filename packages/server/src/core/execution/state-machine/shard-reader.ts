@@ -8,6 +8,7 @@ import type { ShardState } from "./feature.ts";
 import type { KeyspaceStatistics } from "./keyspace-statistics.ts";
 import type { LevelState } from "./level-state.ts";
 import type { Prefetcher } from "./prefetcher.ts";
+import type { Restarts } from "./restarts.ts";
 import type { SlicedRead } from "./sliced-transaction.ts";
 import type { Read, StateReader } from "./types.ts";
 
@@ -19,6 +20,7 @@ export interface CommandState extends ShardState {
   readonly onScriptEffect: ScriptDependencies["onEffect"] | undefined;
   readonly statistics: KeyspaceStatistics;
   readonly prefetcher: Prefetcher;
+  readonly newRestarts: () => Restarts;
 }
 
 /** Runs read-only commands on a shard's present state, outside the log. */
@@ -50,6 +52,32 @@ export class ShardReader implements StateReader {
     workMax: number,
     seed: number,
     slices?: SlicedRead,
+    restarts?: Restarts,
+  ): Reply | typeof NOT_RESIDENT {
+    if (restarts === undefined) return this.#run(spec, slot, args, clockMs, workMax, seed, slices);
+    const { keyspace, context } = this.#state;
+    if (slices?.progress === undefined) restarts.beginRun();
+    keyspace.waitForRows?.(restarts.waitIn(context));
+    try {
+      return this.#run(spec, slot, args, clockMs, workMax, seed, slices);
+    } finally {
+      keyspace.waitForRows?.(undefined);
+    }
+  }
+
+  noteRestart(restarts: Restarts = this.#state.newRestarts()): Restarts {
+    restarts.aborted(this.#state.context);
+    return restarts;
+  }
+
+  #run(
+    spec: CommandSpec,
+    slot: Slot,
+    args: readonly Uint8Array[],
+    clockMs: number,
+    workMax: number,
+    seed: number,
+    slices: SlicedRead | undefined,
   ): Reply | typeof NOT_RESIDENT {
     assert(spec.run !== undefined, "a read is a command that runs on a shard");
     const { applied, context, limits, scripts, databases, level } = this.#state;

@@ -5,6 +5,7 @@ import type { FoundKey, Keyspace, RowNeed } from "../../storage/store/index.ts";
 import { type CommandSpec, NOT_RESIDENT, type Reply } from "../commands/index.ts";
 import { type ScriptDependencies, ScriptTexts, ShardScripts } from "../scripting/index.ts";
 import { AppliedState, PLACES } from "./applied.ts";
+import { COMMAND_LIMITS } from "./command-limits.ts";
 import { CommandRunner, type RunnableSpec } from "./command-runner.ts";
 import { KeyCounts } from "./counts.ts";
 import { Databases } from "./databases.ts";
@@ -23,7 +24,8 @@ import { LevelState } from "./level-state.ts";
 import { APPLY_CLOCK_CHECK_BYTES, APPLY_COMMAND_BYTES, WARMED_FROM_KEYS } from "./limits.ts";
 import { Opcode } from "./opcodes.ts";
 import { Prefetcher } from "./prefetcher.ts";
-import { COMMAND_LIMITS, RowContext } from "./row-context.ts";
+import { Restarts } from "./restarts.ts";
+import { RowContext } from "./row-context.ts";
 import { ShardKeyspace } from "./shard-keyspace.ts";
 import { type CommandState, ShardReader } from "./shard-reader.ts";
 import type { KeyspaceView, ReplySink, ShardLimits, StateMachine, StateReader } from "./types.ts";
@@ -85,6 +87,8 @@ export class ShardStateMachine implements StateMachine {
   /** The entry that has been partly applied. */
   #open: Index = NO_ENTRY;
   #hasNextCommand = false;
+  /** Set while the next command has been aborted for missing rows. */
+  #restarts: Restarts | undefined;
 
   /**
    * Loads the state from the system rows. `statistics` is shared by all shards of a node. Without `dependencies`, no
@@ -112,11 +116,12 @@ export class ShardStateMachine implements StateMachine {
       level: LevelState.read(row, `shard ${keyspace.group}`),
       counts,
       databases,
-      context: new RowContext(env, keyspace, counts, databases, scripts),
+      context: new RowContext(env, keyspace, counts, databases, scripts, dependencies?.meter),
       limits: limits.command ?? COMMAND_LIMITS,
       scripts,
       onScriptEffect: dependencies?.onEffect,
       statistics,
+      newRestarts: () => new Restarts(env, limits.waitFromWorkBytes),
       prefetcher: new Prefetcher(env, keyspace, commands, databases, () => counts.total >= warmedFromKeys),
     };
     if (limits.paging !== undefined) this.#state.context.pages.level3Paging = limits.paging;
@@ -211,7 +216,7 @@ export class ShardStateMachine implements StateMachine {
     for (let warmed = 0; this.#hasNextCommand; warmed -= 1) {
       if (warmed <= 0) warmed = prefetcher.warmCpuCacheForEntry(decoder);
       if (decoder.command.opcode === Opcode.runStaged) staging.resolve(decoder.command);
-      const reply = this.#runGuarded(decoder.command, entry);
+      const reply = this.#attempt(decoder.command, entry);
       if (reply === NOT_RESIDENT) {
         if (runner.transactions.isWithin) return NO_ROWS;
         this.keysNeeded = context.keysNeeded;
@@ -228,6 +233,29 @@ export class ShardStateMachine implements StateMachine {
       if (context.level !== LEVEL_1 && pause?.() === true) return NO_ROWS;
     }
     return undefined;
+  }
+
+  /** Runs a command, which may wait for rows in place if earlier runs of it were aborted. */
+  #attempt(command: CommandView, entry: Entry): Reply | typeof NOT_RESIDENT {
+    const reply =
+      this.#restarts === undefined ? this.#runGuarded(command, entry) : this.#rerun(command, entry, this.#restarts);
+    if (reply !== NOT_RESIDENT) this.#restarts = undefined;
+    else if (!this.#runner.transactions.isWithin) {
+      this.#restarts ??= this.#state.newRestarts();
+      this.#restarts.aborted(this.#state.context);
+    }
+    return reply;
+  }
+
+  #rerun(command: CommandView, entry: Entry, restarts: Restarts): Reply | typeof NOT_RESIDENT {
+    const { keyspace, context } = this.#state;
+    if (!this.#runner.transactions.isWithin) restarts.beginRun();
+    keyspace.waitForRows?.(restarts.waitIn(context));
+    try {
+      return this.#runGuarded(command, entry);
+    } finally {
+      keyspace.waitForRows?.(undefined);
+    }
   }
 
   #runGuarded(command: CommandView, entry: Entry): Reply | typeof NOT_RESIDENT {

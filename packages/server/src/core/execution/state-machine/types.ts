@@ -5,9 +5,10 @@ import type { LargeReplyLimits } from "../admission/index.ts";
 import type { CommandSpec, NOT_RESIDENT, Reply } from "../commands/index.ts";
 import type { AppliedState } from "./applied.ts";
 import type { ClientSessionLimits } from "./client-sessions.ts";
+import type { CommandLimits } from "./command-limits.ts";
 import { type JobReplica, type JobServices, type LeaderJob } from "./feature.ts";
 import type { KeyWatch } from "./key-watch.ts";
-import type { CommandLimits } from "./row-context.ts";
+import type { Restarts } from "./restarts.ts";
 import type { SessionLimits } from "./sessions.ts";
 import type { SlicedRead } from "./sliced-transaction.ts";
 
@@ -22,6 +23,8 @@ export interface ShardLimits {
   readonly replies?: LargeReplyLimits | undefined;
   /** Overrides APPLY_CLOCK_CHECK_BYTES. */
   readonly clockCheckBytes?: number | undefined;
+  /** Overrides WAIT_FROM_WORK_BYTES. */
+  readonly waitFromWorkBytes?: number | undefined;
   /** Overrides WARMED_FROM_KEYS. */
   readonly warmedFromKeys?: number | undefined;
 }
@@ -82,7 +85,10 @@ export interface StateReader {
     workMax: number,
     seed: number,
     slices?: SlicedRead,
+    restarts?: Restarts,
   ): Reply | typeof NOT_RESIDENT;
+  /** Call when the last read has missed rows, with the `restarts` of that run. Pass the result to its next run. */
+  noteRestart?(restarts: Restarts | undefined): Restarts;
   /** The rows that the last read needs and that are not in memory. */
   readonly missing: readonly RowNeed[];
   /** The last read would have done more work than `workMax`, or has reached the end of a time slice of `slices`. */

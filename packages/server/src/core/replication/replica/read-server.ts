@@ -1,7 +1,7 @@
 import { CONNECTION_OUTPUT_BYTES_MAX, type GroupId, mark, type Slot, slot } from "../../base/index.ts";
 import type { ScheduledWork } from "../../execution/admission/index.ts";
 import { NOT_RESIDENT, REPLY_MEMORY_FULL, type Reply, replyBytes } from "../../execution/commands/index.ts";
-import { isKeyRead, SlicedRead, type StateMachine, TIME } from "../../execution/state-machine/index.ts";
+import { isKeyRead, type Restarts, SlicedRead, type StateMachine, TIME } from "../../execution/state-machine/index.ts";
 import { type Keyspace, type Pins, PREFETCH_KEYS_MAX } from "../../storage/store/index.ts";
 import { KeyReads } from "./key-reads.ts";
 import type { NodeServices, Request, Rerouted } from "./types.ts";
@@ -41,6 +41,7 @@ class PendingRead implements ScheduledWork {
   /** Once the read has met a key that expired only by the clock, it judges expiry by this time at most. */
   clockMs: number | undefined = undefined;
   pinned: Pins[] | undefined = undefined;
+  restarts: Restarts | undefined = undefined;
   /**
    * The progress of a transaction that runs in time slices, and the applied place at which all its replies so far were
    * right.
@@ -349,6 +350,7 @@ export class ReadServer {
     mark("replica: read fetches its rows");
     const { stateMachine, keyspace } = this.#replica;
     serving.since ??= stateMachine.applied.place;
+    serving.restarts = stateMachine.reads.noteRestart?.(serving.restarts);
     this.#fetching.add(serving);
     keyspace.fetch(stateMachine.reads.missing, (pins) => {
       // The read has been rerouted meanwhile.

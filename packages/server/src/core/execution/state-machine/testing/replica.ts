@@ -17,11 +17,13 @@ import {
   validateCommand,
 } from "../../commands/index.ts";
 import { shown } from "../../commands/testing/rows.ts";
+import type { ScriptDependencies } from "../../scripting/index.ts";
 import { initialSystemRows } from "../applied.ts";
 import { EntryEncoder } from "../entry.ts";
 import { encodeFieldsMax } from "../internal-commands.ts";
 import { encodeLevel } from "../level-state.ts";
 import { Opcode } from "../opcodes.ts";
+import type { Restarts } from "../restarts.ts";
 import { ShardStateMachine } from "../shard-state-machine.ts";
 import type { ShardLimits } from "../types.ts";
 
@@ -102,10 +104,12 @@ export class Replica {
   readonly #given: { readonly reply: Reply; readonly said: string }[] = [];
   readonly #cacheBytes: number;
   readonly #limits: ShardLimits;
+  readonly #dependencies: ScriptDependencies | undefined;
   readonly #blockWords: number | undefined;
 
   /** `blockWords`: of the store; more, and longer payloads stand in its pages. */
-  constructor(cacheBytes: number, limits: ShardLimits = {}, blockWords?: number) {
+  constructor(cacheBytes: number, limits: ShardLimits = {}, blockWords?: number, dependencies?: ScriptDependencies) {
+    this.#dependencies = dependencies;
     this.#blockWords = blockWords;
     this.#cacheBytes = cacheBytes;
     this.#limits = { clockCheckBytes: 0, ...limits };
@@ -127,7 +131,14 @@ export class Replica {
 
   #begin(keyspace: Keyspace): void {
     this.keyspace = keyspace;
-    const machine = new ShardStateMachine(this.world.env, this.keyspace, commandByOpcode, undefined, this.#limits);
+    const machine = new ShardStateMachine(
+      this.world.env,
+      this.keyspace,
+      commandByOpcode,
+      undefined,
+      this.#limits,
+      this.#dependencies,
+    );
     this.machine = machine;
     this.keyspace.setOwner({
       get hasRows() {
@@ -215,13 +226,15 @@ export class Replica {
 
   #read(spec: CommandSpec, args: readonly Uint8Array[]): string {
     const pins: Pins[] = [];
+    let restarts: Restarts | undefined;
     for (;;) {
-      const reply = this.machine.reads.run(spec, SLOT, args, 0, Number.POSITIVE_INFINITY, 1);
+      const reply = this.machine.reads.run(spec, SLOT, args, 0, Number.POSITIVE_INFINITY, 1, undefined, restarts);
       if (typeof reply !== "symbol") {
         for (const each of pins) each.release();
         return this.#give(reply);
       }
       const missing = this.machine.reads.missing;
+      restarts = this.machine.reads.noteRestart?.(restarts);
       pins.push(this.world.get<Pins>((done) => this.keyspace.fetch(missing, done)));
     }
   }

@@ -1,0 +1,256 @@
+import { describe, expect, test } from "vitest";
+import { groupId, latin1Bytes } from "../../base/index.ts";
+import { WorkMeter } from "../admission/index.ts";
+import { type CommandSpec, commandByName, commandsByOpcode } from "../commands/index.ts";
+import { testEngine } from "../scripting/testing/engine.ts";
+import { Entries, Replica } from "./testing/replica.ts";
+import type { ShardLimits } from "./types.ts";
+
+const ELEMENTS = 1_500;
+/** A cold command may do this many times the work of a warm one, plus the work that it may waste before it waits. */
+const FACTOR_MAX = 6;
+const SLACK_BYTES = 1024 * 1024;
+
+const all = Array.from({ length: ELEMENTS }, (_, at) => at);
+/** These are spread over all pages, in an order that no read-ahead predicts. */
+const some = all.filter((at) => at % 5 === 0).map((at) => (at * 7_919) % ELEMENTS);
+const few = all.slice(0, 60);
+const text = (at: number): string => String(at).padEnd(300, "x");
+const each = (numbers: readonly number[], word: (at: number) => string): string => numbers.map(word).join(" ");
+/** A line is split at spaces, and Lua takes tabs for spaces. The hash tag of all keys belongs to the test replica's slot. */
+const script = (source: string, name = "eval"): string => `${name} ${source.replaceAll(" ", "\t")} 1 {ccg}`;
+
+class CountingMeter extends WorkMeter {
+  bytes = 0;
+
+  override add(bytes: number): void {
+    this.bytes += bytes;
+  }
+}
+
+/** A replica that counts the work of all runs of its commands. A cold one keeps nothing in memory between commands. */
+class Shard {
+  readonly #log = new Entries().raise();
+  readonly #meter = new CountingMeter();
+  readonly #replica: Replica;
+  readonly #isCold: boolean;
+
+  constructor(fill: readonly string[], isCold: boolean, limits: ShardLimits = {}) {
+    const dependencies = {
+      engine: testEngine,
+      shardOf: () => groupId(1),
+      onEffect: () => undefined,
+      meter: this.#meter,
+    };
+    this.#isCold = isCold;
+    this.#replica = new Replica(isCold ? 0 : 1 << 30, { clockCheckBytes: 1 << 20, ...limits }, 16_384, dependencies);
+    for (let at = 0; at < fill.length; at += 1_000) this.#log.add(...fill.slice(at, at + 1_000));
+    this.#replica.apply(this.#log);
+  }
+
+  run(line: string, way: "read" | "write"): { readonly reply: string; readonly work: number } {
+    if (this.#isCold) this.#replica.flush();
+    this.#meter.bytes = 0;
+    if (way === "read") return { reply: this.#replica.read(line), work: this.#meter.bytes };
+    const { index } = this.#log.add(line);
+    this.#replica.apply(this.#log);
+    return { reply: this.#replica.replies.get(`${index} 0`) as string, work: this.#meter.bytes };
+  }
+}
+
+const keys = each(some, (at) => `{ccg}s${at}`);
+const pairs = each(some, (at) => `{ccg}s${at} ${at}`);
+const fields = each(some, (at) => `f${at}`);
+const namedFields = `fields ${some.length} ${fields}`;
+const fieldPairs = each(some, (at) => `f${at} ${text(at + 1)}`);
+const members = each(some, text);
+const ids = each(some, (at) => `${at + 1}-0`);
+const manyKeys = each(few, (at) => `{ccg}c${at}`);
+const counted = `${few.length} ${manyKeys}`;
+/** Each of these collections has several pages. */
+const manyCollections = (fill: (at: number) => string): string[] =>
+  few.map((key) => fill(key).replace(" ", ` {ccg}c${key} `));
+const part = (key: number): number[] => all.slice(key, key + 40);
+
+const ZADD = `zadd {ccg}k ${each(some, (at) => `${(at * 31) % ELEMENTS} ${text(at)}`)}`;
+const SUM = script(
+  "local sum = 0 for _, id in ipairs(redis.call('LRANGE', '{ccg}ids', 0, -1)) do sum = sum + redis.call('HGET', id, 'n') end return sum",
+);
+
+const FAMILIES: Record<string, { readonly fill: readonly string[]; readonly commands: readonly string[] }> = {
+  strings: {
+    fill: [...all.map((at) => `set {ccg}s${at} ${at} px 999999`), `set {ccg}bits ${"x".repeat(9_000)}`],
+    commands: [
+      ...["mget", "exists", "touch", "bitop or {ccg}to", "del", "unlink"].flatMap((name) => [
+        `mset ${pairs}`,
+        `${name} ${keys}`,
+      ]),
+      `msetnx ${pairs}`,
+      `bitfield {ccg}bits ${each(some, (at) => `incrby u8 #${at * 5} 1`)}`,
+      `bitfield_ro {ccg}bits ${each(some, (at) => `get u8 #${at * 5}`)}`,
+      `exec ${some.map((at) => `incr {ccg}s${at}`).join(" ; ")}`,
+    ],
+  },
+  hashes: {
+    fill: [`hset {ccg}k ${each(all, (at) => `f${at} ${text(at)}`)}`],
+    commands: [
+      ...["hexpire {ccg}k 900", "hpexpire {ccg}k 800000", "hexpireat {ccg}k 700", "hpexpireat {ccg}k 600000"].map(
+        (start) => `${start} ${namedFields}`,
+      ),
+      ...["httl", "hpttl", "hexpiretime", "hpexpiretime", "hpersist"].map((name) => `${name} {ccg}k ${namedFields}`),
+      `hgetex {ccg}k ex 100 ${namedFields}`,
+      `hsetex {ccg}k ex 200 fields ${some.length} ${fieldPairs}`,
+      `hmget {ccg}k ${fields}`,
+      ...["hgetall", "hkeys", "hvals"].map((name) => `${name} {ccg}k`),
+      "hscan {ccg}k 0 count 1000",
+      "hrandfield {ccg}k -300 withvalues",
+      `hgetdel {ccg}k ${namedFields}`,
+      `hset {ccg}k ${fieldPairs}`,
+      `hdel {ccg}k ${fields}`,
+      `hmset {ccg}k ${fieldPairs}`,
+      `exec ${some.map((at) => `hset {ccg}k f${at} ${text(at)}`).join(" ; ")}`,
+      "copy {ccg}k {ccg}copy",
+    ],
+  },
+  sets: {
+    fill: [`sadd {ccg}k ${each(all, text)}`, ...manyCollections((key) => `sadd ${each([0, ...part(key)], text)}`)],
+    commands: [
+      ...["smismember", "srem", "sadd"].map((name) => `${name} {ccg}k ${members}`),
+      ...["sunion", "sinter", "sdiff"].flatMap((name) => [
+        `${name} {ccg}k ${manyKeys}`,
+        `${name}store {ccg}to {ccg}k ${manyKeys}`,
+      ]),
+      `sintercard ${counted}`,
+      "smembers {ccg}k",
+      "sscan {ccg}k 0 count 1000",
+      "srandmember {ccg}k -300",
+      "spop {ccg}k 300",
+    ],
+  },
+  "sorted sets": {
+    fill: [
+      `zadd {ccg}k ${each(all, (at) => `${at} ${text(at)}`)}`,
+      ...manyCollections((key) => `zadd ${each([0, ...part(key)], (at) => `${at} ${text(at)}`)}`),
+    ],
+    commands: [
+      ZADD,
+      ...["zmscore", "zrem"].map((name) => `${name} {ccg}k ${members}`),
+      ZADD,
+      ...["zunion", "zinter", "zdiff"].flatMap((name) => [`${name} ${counted}`, `${name}store {ccg}to ${counted}`]),
+      `zintercard ${counted}`,
+      "zrange {ccg}k 0 -1",
+      "zrangestore {ccg}to {ccg}k 0 -1",
+      "zscan {ccg}k 0 count 1000",
+      "zrandmember {ccg}k -300",
+      `exec ${some.map((at) => `zincrby {ccg}k 700 ${text(at)}`).join(" ; ")}`,
+
+      "zpopmin {ccg}k 200",
+      "zpopmax {ccg}k 200",
+      "zremrangebyrank {ccg}k 100 300",
+      "zremrangebyscore {ccg}k 700 900",
+      `zmpop ${counted} min count 30`,
+      `bzmpop 0 ${counted} max count 30`,
+      ...["bzpopmin", "bzpopmax"].map((name) => `${name} ${manyKeys} 0`),
+    ],
+  },
+  lists: {
+    fill: [`rpush {ccg}k ${each(all, text)}`, ...manyCollections((key) => `rpush ${each(part(key), text)}`)],
+    commands: [
+      ...["lpush", "rpush", "lpushx", "rpushx"].map((name) => `${name} {ccg}k ${members}`),
+      "lrange {ccg}k 0 -1",
+      `lpos {ccg}k ${text(0)} count 0`,
+      `linsert {ccg}k before ${text(1_499)} new`,
+      `lrem {ccg}k 0 ${text(5)}`,
+      "lpop {ccg}k 400",
+      "rpop {ccg}k 400",
+      "ltrim {ccg}k 300 -300",
+      `lmpop ${counted} left count 30`,
+      `blmpop 0 ${counted} right count 30`,
+      ...["blpop", "brpop"].map((name) => `${name} ${manyKeys} 0`),
+    ],
+  },
+  streams: {
+    fill: [
+      ...all.map((at) => `xadd {ccg}k ${at + 1}-0 f ${text(at)}`),
+      "xgroup create {ccg}k g 0",
+      ...few.flatMap((key) => [
+        ...part(0)
+          .slice(0, 20)
+          .map((at) => `xadd {ccg}c${key} ${at + 1}-0 f ${text(at)}`),
+        `xgroup create {ccg}c${key} g 0`,
+      ]),
+    ],
+    commands: [
+      `xadd {ccg}k 9999-0 ${fieldPairs}`,
+
+      "xrange {ccg}k - +",
+      "xrevrange {ccg}k + -",
+      "xreadgroup group g c streams {ccg}k >",
+      "xpending {ccg}k g - + 1000",
+      `xread streams ${manyKeys} ${each(few, () => "0")}`,
+      `xreadgroup group g c streams ${manyKeys} ${each(few, () => ">")}`,
+      `xclaim {ccg}k g d 0 ${ids}`,
+      "xautoclaim {ccg}k g e 0 0 count 500",
+      `xack {ccg}k g ${ids}`,
+      `xdel {ccg}k ${ids}`,
+      "xtrim {ccg}k maxlen 100",
+    ],
+  },
+  scripts: {
+    fill: [
+      `rpush {ccg}ids ${each(all, (at) => `{ccg}h${at}`)}`,
+      ...all.map((at) => `hset {ccg}h${at} n ${at} next {ccg}h${at + 1}`),
+      `hset {ccg}k ${each(all, (at) => `f${at} ${text(at)}`)}`,
+      `zadd {ccg}z ${each(all, (at) => `${at} ${text(at)}`)}`,
+    ],
+    commands: [
+      SUM,
+      ...["eval", "eval_ro"].flatMap((name) => [
+        script("local n = 0 for i = 0, 1499 do n = n + #redis.call('HGET', '{ccg}k', 'f' .. i) end return n", name),
+        script(
+          "local key, n = '{ccg}h0', 0 while key do key = redis.call('HGET', key, 'next') n = n + 1 end return n",
+          name,
+        ),
+      ]),
+      script(
+        "for i, m in ipairs(redis.call('ZRANGE', '{ccg}z', 0, 299)) do assert(redis.call('ZADD', '{ccg}z', i * 77 % 1500, m)) end return 1",
+      ),
+      `exec set {ccg}a 1 ; ${SUM} ; ${SUM}`,
+    ],
+  },
+};
+
+const specOf = (line: string): CommandSpec =>
+  commandByName(latin1Bytes(line.split(" ", 1)[0] as string)) as CommandSpec;
+
+describe("a command on cold rows gives the same reply as on warm ones, for a bounded multiple of the work", () => {
+  test.each(Object.entries(FAMILIES))("%s", (_, { fill, commands }) => {
+    const [cold, warm] = [new Shard(fill, true), new Shard(fill, false)];
+    for (const line of commands) {
+      const way = specOf(line).flags.includes("readonly") ? "read" : "write";
+      const [found, expected] = [cold.run(line, way), warm.run(line, way)];
+      const name = line.slice(0, 60);
+      expect.soft(expected.reply.slice(0, 200), name).not.toMatch(/\(error\)/);
+      expect(found.reply === expected.reply, name).toBe(true);
+      expect.soft(found.work, name).toBeLessThanOrEqual(FACTOR_MAX * expected.work + SLACK_BYTES);
+    }
+  });
+});
+
+test("every command that takes many keys or elements is compared", () => {
+  const compared = new Set(
+    Object.values(FAMILIES).flatMap(({ commands }) => commands.map((line) => specOf(line).name)),
+  );
+  // These run the same code as EVAL and EVAL_RO.
+  for (const name of ["evalsha", "evalsha_ro"]) compared.add(name);
+  const variadic = commandsByOpcode.filter(({ syntax }) => syntax.includes("..."));
+  expect(variadic.length).toBeGreaterThan(50);
+  expect(variadic.map(({ name }) => name).filter((name) => !compared.has(name))).toEqual([]);
+});
+
+test("without blocking reads, a chain of dependent keys exceeds the bound", () => {
+  const fill = all.slice(0, 150).map((at) => `set {ccg}s${at} {ccg}s${at + 1}`);
+  const line = script("local key = '{ccg}s0' while key do key = redis.call('GET', key) end");
+  const cold = new Shard(fill, true, { waitFromWorkBytes: Number.POSITIVE_INFINITY }).run(line, "write");
+  expect(cold.work).toBeGreaterThan(FACTOR_MAX * new Shard(fill, false).run(line, "write").work + SLACK_BYTES);
+});

@@ -1,0 +1,71 @@
+import { mark } from "../../base/index.ts";
+import type { Env } from "../../env/index.ts";
+import type { RowWait } from "../../storage/store/index.ts";
+import type { RowContext } from "./row-context.ts";
+
+const KIB = 1024;
+
+/**
+ * A command waits for rows in place once its aborted runs have done this much work. A command on one element never
+ * gets there, so the fetches of many such commands still share engine reads and block nobody.
+ */
+export const WAIT_FROM_WORK_BYTES: number = 256 * KIB;
+/** The work of a restart itself, which is mainly an iteration of the event loop. */
+const RESTART_WORK_BYTES = 16 * KIB;
+const SLICE_MS_MIN = 1;
+/** A time slice is at least about twice as long as the run that was aborted. */
+const SLICE_WORK_BYTES_PER_MS = 512 * KIB;
+/** A blocking read counts as at least this long, so that a time slice also ends on a coarse or simulated clock. */
+const READ_MS_MIN = 0.01;
+
+/**
+ * Keeps the cost of a command linear in the rows that it misses. A command that learns each row's name from the
+ * previous row would restart once per row. Instead, its later runs wait for missing rows in place, for a time slice
+ * that at least doubles with each restart. All aborted runs together therefore cost no more than a constant times the
+ * last one, even if none of their rows stays in memory.
+ *
+ * Create an instance when a command is first aborted, and keep it until the command is done.
+ */
+export class Restarts implements RowWait {
+  readonly #clock: Pick<Env, "monotonicMs">;
+  readonly #waitFromWorkBytes: number;
+  #context: RowContext | undefined;
+  #abortedWorkBytes = 0;
+  #sliceMs = 0;
+  /** The end of the time slice, which starts with the run's first wait. */
+  #untilMs: number | undefined;
+
+  constructor(clock: Pick<Env, "monotonicMs">, waitFromWorkBytes: number = WAIT_FROM_WORK_BYTES) {
+    this.#clock = clock;
+    this.#waitFromWorkBytes = waitFromWorkBytes;
+  }
+
+  /** Call when a run has ended with missing rows. */
+  aborted({ usedWorkBytes }: RowContext): void {
+    this.#abortedWorkBytes += RESTART_WORK_BYTES + usedWorkBytes;
+    if (this.#abortedWorkBytes < this.#waitFromWorkBytes) return;
+    this.#sliceMs = Math.max(SLICE_MS_MIN, 2 * this.#sliceMs, usedWorkBytes / SLICE_WORK_BYTES_PER_MS);
+  }
+
+  /** Call when a run starts, but not when a suspended transaction continues. */
+  beginRun(): void {
+    this.#untilMs = undefined;
+  }
+
+  /** Returns the wait for a run in this context, or undefined if the run must not wait. */
+  waitIn(context: RowContext): RowWait | undefined {
+    this.#context = context;
+    return this.#sliceMs === 0 ? undefined : this;
+  }
+
+  mayWait(): boolean {
+    const context = this.#context as RowContext;
+    // A run that is going to be aborted only collects rows, and the store fetches those in batches.
+    if (context.missing.length > 0 || !context.isWithinLimits) return false;
+    mark("state machine: command waits for a row in place");
+    context.meter.step();
+    const nowMs = this.#clock.monotonicMs();
+    this.#untilMs = (this.#untilMs ?? nowMs + this.#sliceMs) - READ_MS_MIN;
+    return nowMs < this.#untilMs;
+  }
+}
