@@ -1,6 +1,6 @@
 import type { Readable } from "node:stream";
 import type { Command } from "commander";
-import { SherdError, utf8Bytes, VALUE_BYTES_MAX } from "../core/base/index.ts";
+import { REQUEST_LIMITS, SherdError, utf8Bytes } from "../core/base/index.ts";
 import { EXIT, type ExitCode, runSubcommand } from "./exit.ts";
 import { addTargetOptions, type TargetOptions, targetAddress } from "./options.ts";
 import { type KeyValueTarget, openTarget, replyOf, type TargetReply } from "./target/index.ts";
@@ -70,17 +70,17 @@ function failed(action: string, key: string, reply: TargetReply): SherdError {
   return new SherdError("SHERD_OPERATION_FAILED", `${action} of ${describeBytes(utf8Bytes(key))}: ${sentence(text)}`);
 }
 
-/** Reads a binary value from the stream. Throws as soon as the value exceeds `VALUE_BYTES_MAX`. */
+/** Reads a binary value from the stream. Throws as soon as the value is longer than a node accepts. */
 export async function readValue(input: Readable): Promise<Uint8Array> {
   const parts: Buffer[] = [];
   let length = 0;
   for await (const part of input) {
     const bytes = part as Buffer;
     length += bytes.length;
-    if (length > VALUE_BYTES_MAX) {
+    if (length > REQUEST_LIMITS.argumentBytesMax) {
       throw new SherdError(
         "SHERD_CONFIG_INVALID",
-        `The value on standard input is longer than ${VALUE_BYTES_MAX} bytes.`,
+        `The value on standard input is longer than ${REQUEST_LIMITS.argumentBytesMax} bytes.`,
       );
     }
     parts.push(bytes);

@@ -12,7 +12,7 @@ import {
   status,
 } from "@grpc/grpc-js";
 import { loadSync } from "@grpc/proto-loader";
-import { SherdError, utf8Bytes, VALUE_BYTES_MAX } from "../../core/base/index.ts";
+import { REQUEST_LIMITS, SherdError, utf8Bytes } from "../../core/base/index.ts";
 import { basicAuthorization, type Credentials } from "../credentials.ts";
 import type { TargetAddress } from "../options.ts";
 import {
@@ -28,8 +28,8 @@ import {
 /** Longer than a node's wait for a leader (3 s) plus two elections. */
 const CALL_TIMEOUT_MS = 15_000;
 const CONNECT_TIMEOUT_MS = 3_000;
-/** gRPC's default limit is 4 MiB, but a value can have 8 MiB. */
-const MESSAGE_BYTES_MAX: number = VALUE_BYTES_MAX + 64 * 1024;
+/** gRPC's default limit is 4 MiB, but a value can have 128 MiB. */
+const MESSAGE_BYTES_MAX: number = REQUEST_LIMITS.commandBytesMax;
 
 interface StringMessage {
   readonly Data: string;

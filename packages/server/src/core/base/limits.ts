@@ -6,8 +6,8 @@ const KIB = 1024;
 const MIB = 1024 * KIB;
 
 // --- Client requests
-/** The maximum length of a key. Longer keys would make every index, cache and message more expensive. */
-export const KEY_BYTES_MAX: number = 1 * KIB;
+/** The maximum length of a key at any format level (see `RequestLimits`). A row in memory has 15 bits for it. */
+export const KEY_BYTES_MAX: number = 16 * KIB;
 /** The maximum length of a value, which must fit into one log entry, one frame and one row. */
 export const VALUE_BYTES_MAX: number = 8 * MIB;
 /**
@@ -40,7 +40,7 @@ export const COMMAND_ROWS_MAX: number = 160 * KIB;
  * byte takes 0.3 to 1.4 ns. This limit is part of the log format; TRANSACTION_WORK_MAX explains the value.
  */
 export const COMMAND_WORK_BYTES_MAX: number = 144 * MIB;
-/** The maximum size of one command with all its arguments. */
+/** The maximum size of a command that is logged in one entry. A larger one is logged in parts. */
 export const COMMAND_BYTES_MAX: number = VALUE_BYTES_MAX + 64 * KIB;
 /**
  * The maximum size of the values buffered for a client that requests them faster than it reads them. Further values are
@@ -81,10 +81,6 @@ export const USERS_BYTES_MAX: number = 256 * KIB;
 export const AUTH_FAILURES_MAX = 10;
 
 // --- Transactions, each of which is logged as one command in one entry
-/** The maximum number of commands between MULTI and EXEC. */
-export const TRANSACTION_COMMANDS_MAX = 16_384;
-/** The maximum total size of the queued commands, their arguments and the watched keys. */
-export const TRANSACTION_BYTES_MAX: number = COMMAND_BYTES_MAX - 1 * KIB;
 /**
  * The maximum number of bytes by which a transaction may grow values beyond the data that it sent, for example with
  * SETRANGE at a large offset. All changes of a transaction are held in memory until it commits.
@@ -92,8 +88,6 @@ export const TRANSACTION_BYTES_MAX: number = COMMAND_BYTES_MAX - 1 * KIB;
 export const TRANSACTION_GROWTH_BYTES_MAX: number = 8 * VALUE_BYTES_MAX;
 /** The maximum total size of the values that a transaction writes. A short COPY command can write a large value. */
 export const TRANSACTION_WRITES_BYTES_MAX: number = 2 * COMMAND_VALUES_BYTES_MAX;
-/** The maximum number of keys that one connection can watch. */
-export const TRANSACTION_WATCHED_MAX = 1_024;
 /** The maximum total size of the replies of one EXEC. A session stores them in one row, like the reply to any write. */
 export const TRANSACTION_REPLY_BYTES_MAX: number = 8 * MIB;
 
@@ -108,7 +102,7 @@ export const KEY_PAGE_KEYS_MAX = 1_000;
 export const KEY_PAGE_BYTES: number = 1 * MIB;
 /** A slot with at most this many keys is returned whole, so that the next cursor needs no state on the server. */
 export const SMALL_SLOT_KEYS = 128;
-/** The maximum length of a SCAN or KEYS pattern, which is eight times that of a key. */
+/** The maximum length of a pattern for the elements of a collection, and for keys below format level 3. */
 export const PATTERN_BYTES_MAX: number = 8 * KIB;
 
 // --- Log entries and the Raft core

@@ -1,4 +1,5 @@
 import { type ServerUnaryCall, status } from "@grpc/grpc-js";
+import { isLargeRequest } from "../../core/base/index.ts";
 import type { Access, User } from "../../core/execution/acl/index.ts";
 import { type CommandSpec, errorReply, INDETERMINATE, type Reply } from "../../core/execution/commands/index.ts";
 import type { NodeApi } from "../../core/node/index.ts";
@@ -8,7 +9,7 @@ import { DeadlineCall, type Work } from "./call.ts";
 import { type Command, CommandWork } from "./command-work.ts";
 import { InFlightLimit } from "./inflight.ts";
 import { type ClosingCall, LargeReplies } from "./large-replies.ts";
-import { DEADLINE_MS_DEFAULT, DEADLINE_MS_MAX, INFLIGHT_DEFAULT } from "./limits.ts";
+import { DEADLINE_MS_DEFAULT, DEADLINE_MS_MAX, INFLIGHT_DEFAULT, LARGE_CALLS_BYTES_MAX } from "./limits.ts";
 
 export interface CallOptions {
   /** The deadline for calls that have none. Until the deadline, a call waits for elections and unreachable nodes. */
@@ -53,6 +54,7 @@ export class Calls {
   readonly #options: CallOptions;
   readonly #commandWork: CommandWork;
   readonly #inflight: InFlightLimit;
+  readonly #largeInflight: InFlightLimit;
   readonly #largeReplies: LargeReplies = new LargeReplies();
 
   constructor(node: NodeApi, options: CallOptions) {
@@ -60,6 +62,10 @@ export class Calls {
     this.#options = options;
     this.#commandWork = new CommandWork(node);
     this.#inflight = new InFlightLimit(options.inflightMax ?? INFLIGHT_DEFAULT);
+    this.#largeInflight = new InFlightLimit(options.inflightMax ?? INFLIGHT_DEFAULT, {
+      running: LARGE_CALLS_BYTES_MAX,
+      waiting: LARGE_CALLS_BYTES_MAX,
+    });
   }
 
   /** Runs a command. Returns undefined if the call has already ended. */
@@ -94,7 +100,10 @@ export class Calls {
       receiver.reply(work, false);
       return undefined;
     }
-    return new DeadlineCall(work, this.#inflight, this.timeoutOf(call), {
+    const { largeRequests } = this.#node;
+    const isLarge = isLargeRequest(args, largeRequests);
+    const timeoutMs = this.timeoutOf(call, isLarge ? largeRequests.extraMs : 0);
+    return new DeadlineCall(work, isLarge ? this.#largeInflight : this.#inflight, timeoutMs, {
       reply: (reply) => {
         const why = this.#largeReplies.refusalOf(call, reply);
         if (why === undefined) receiver.reply(reply, true);
@@ -135,11 +144,11 @@ export class Calls {
     return (result) => this.#options.onCall?.({ method, keyBytes, result, ms: performance.now() - fromMs });
   }
 
-  /** Returns the time that is left until the call's deadline. */
-  timeoutOf(call: AnyCall): number {
+  /** Returns the time that is left until the call's deadline. `extraMs` is added to the default deadline. */
+  timeoutOf(call: AnyCall, extraMs = 0): number {
     const deadline = call.getDeadline();
     const atMs = deadline instanceof Date ? deadline.getTime() : deadline;
-    if (!Number.isFinite(atMs)) return this.#options.defaultDeadlineMs ?? DEADLINE_MS_DEFAULT;
+    if (!Number.isFinite(atMs)) return (this.#options.defaultDeadlineMs ?? DEADLINE_MS_DEFAULT) + extraMs;
     return Math.min(Math.max(0, atMs - Date.now()), DEADLINE_MS_MAX);
   }
 }

@@ -1,13 +1,15 @@
 import { randomBytes } from "node:crypto";
-import type { GroupId, Slot } from "../../core/base/index.ts";
+import { type GroupId, isLargeRequest, type Slot } from "../../core/base/index.ts";
 import type { User } from "../../core/execution/acl/index.ts";
 import {
   arityFits,
   type CommandSpec,
   type ErrorReply,
   err,
+  largeCommandRefusalOf,
   type Reply,
   SLOT_NOT_SERVED,
+  sizeRefusalOf,
   wrongArity,
 } from "../../core/execution/commands/index.ts";
 import type { CommandOrigin } from "../../core/execution/state-machine/index.ts";
@@ -46,13 +48,19 @@ export class CommandWork {
    */
   of(command: Command, client: string, user: () => User | undefined): Work | Reply {
     const { spec, args, check } = command;
-    const refusal = check?.(args);
+    const refusal = check?.(args) ?? this.#sizeRefusalOf(spec, args);
     if (refusal !== undefined) return refusal;
     if (spec.opcode === 0) return arityFits(spec, args.length) ? this.#withHandler(command) : wrongArity(spec.name);
     const shardOf = this.#dispatcher.shardLookupFor(GRPC_CLIENT);
     const route = this.#dispatcher.route(spec, args, GRPC_CLIENT.database, shardOf, false);
     if (typeof route === "number") return this.#onShard(command, route, client, user);
     return route === USE_HANDLER ? this.#withHandler(command) : route;
+  }
+
+  /** Applies the limits of the RESP parser. */
+  #sizeRefusalOf(spec: CommandSpec, args: readonly Uint8Array[]): ErrorReply | undefined {
+    if (!isLargeRequest(args, this.#node.largeRequests)) return undefined;
+    return sizeRefusalOf(args, this.#node.requestLimits) ?? largeCommandRefusalOf(spec, args);
   }
 
   #onShard({ spec, args, originIn }: Command, slot: Slot, client: string, user: () => User | undefined): Work | Reply {

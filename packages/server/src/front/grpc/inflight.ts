@@ -9,16 +9,23 @@ export interface LimitedCall {
   begin(): void;
 }
 
+interface ByteLimits {
+  readonly running: number;
+  readonly waiting: number;
+}
+
 /** Bounds the calls in flight by number and by bytes. Further calls wait in a bounded FIFO queue. */
 export class InFlightLimit {
   readonly #max: number;
+  readonly #bytesMax: ByteLimits;
   readonly #running = new Set<LimitedCall>();
   readonly #waiting = new Set<LimitedCall>();
   #runningBytes = 0;
   #waitingBytes = 0;
   #draining = false;
 
-  constructor(max: number) {
+  constructor(max: number, bytesMax: ByteLimits = { running: INFLIGHT_BYTES_MAX, waiting: WAITING_BYTES_MAX }) {
+    this.#bytesMax = bytesMax;
     this.#max = max;
   }
 
@@ -31,7 +38,7 @@ export class InFlightLimit {
   enter(call: LimitedCall): boolean {
     const { bytes } = call;
     if (this.#waiting.size > 0 || !this.#hasCapacity(bytes)) {
-      if (this.#waiting.size >= WAITING_MAX || this.#waitingBytes + bytes > WAITING_BYTES_MAX) return false;
+      if (this.#waiting.size >= WAITING_MAX || this.#waitingBytes + bytes > this.#bytesMax.waiting) return false;
       this.#waiting.add(call);
       this.#waitingBytes += bytes;
       return true;
@@ -57,7 +64,7 @@ export class InFlightLimit {
   #hasCapacity(bytes: number): boolean {
     if (this.#running.size >= this.#max) return false;
     // A call of any size may run alone.
-    return this.#running.size === 0 || this.#runningBytes + bytes <= INFLIGHT_BYTES_MAX;
+    return this.#running.size === 0 || this.#runningBytes + bytes <= this.#bytesMax.running;
   }
 
   #run(call: LimitedCall): void {

@@ -1,6 +1,6 @@
 /** The limits of the gRPC port. */
 
-import { SMALL_SLOT_KEYS, VALUE_BYTES_MAX } from "../../core/base/index.ts";
+import { REQUEST_LIMITS, SMALL_SLOT_KEYS, VALUE_BYTES_MAX } from "../../core/base/index.ts";
 import { INPUT_BYTES_FREE } from "../../core/execution/resp/index.ts";
 
 const MIB = 1024 * 1024;
@@ -16,6 +16,11 @@ export const RETRY_MS = 50;
 export const INFLIGHT_DEFAULT = 1_024;
 /** The total size of their keys and values. A write is held in memory until it is durable. */
 export const INFLIGHT_BYTES_MAX: number = 64 * MIB;
+/**
+ * Large calls (see `isLargeRequest`) have limits of their own, because one alone could keep all other calls out. This
+ * many bytes may be in flight, and as many may be queued.
+ */
+export const LARGE_CALLS_BYTES_MAX: number = REQUEST_LIMITS.commandBytesMax;
 /** The maximum number of queued calls. Further calls are rejected immediately instead of timing out. */
 export const WAITING_MAX = 4_096;
 export const WAITING_BYTES_MAX: number = 64 * MIB;
@@ -32,7 +37,7 @@ export const KEEPALIVE_REPLY_MS = 10_000;
 /**
  * A value slightly over the limit is received and gets a clear error. grpc-js itself rejects messages above this size.
  */
-export const RECEIVE_BYTES_MAX: number = VALUE_BYTES_MAX + MIB;
+export const RECEIVE_BYTES_MAX: number = REQUEST_LIMITS.commandBytesMax;
 /**
  * The maximum total size of partially received messages, if the memory budget allows as much. The unauthenticated
  * services have a second limit of the same size.

@@ -1,4 +1,4 @@
-import { CHANNEL_BYTES_MAX, KEY_BYTES_MAX, latin1, latin1Bytes, utf8 } from "../../base/index.ts";
+import { KEY_BYTES_MAX, latin1, latin1Bytes, utf8 } from "../../base/index.ts";
 import { arityFits, type CommandSpec, channelsOf, keysOf } from "../commands/index.ts";
 import { commandsOf } from "./known-commands.ts";
 import type { User } from "./user.ts";
@@ -16,17 +16,22 @@ export const isAlwaysAllowed = (spec: CommandSpec): boolean => spec.flags.includ
 /**
  * Returns why the user may not run the command, or undefined if it is allowed. `spec` is that of the subcommand, if
  * there is one. `args` are the client's arguments without the command name. A malformed command passes this check,
- * because it gets its own error reply and never runs.
+ * because it gets its own error reply and never runs. A name longer than `nameBytesMax` matches no pattern.
  */
-export function denialOf(user: User, spec: CommandSpec, args: readonly Uint8Array[]): Denial | undefined {
+export function denialOf(
+  user: User,
+  spec: CommandSpec,
+  args: readonly Uint8Array[],
+  nameBytesMax: number = KEY_BYTES_MAX,
+): Denial | undefined {
   if (!user.commands.has(spec) && !isAlwaysAllowed(spec)) return { reason: "command", object: spec.name };
   if (!arityFits(spec, args.length)) return undefined;
   if (user.keys !== undefined) {
-    const key = deniedKey(user.keys, spec, args);
+    const key = deniedKey(user.keys, spec, args, nameBytesMax);
     if (key !== undefined) return { reason: "key", object: key };
   }
   if (user.channels !== undefined) {
-    const channel = deniedChannel(user.channels, spec, args);
+    const channel = deniedChannel(user.channels, spec, args, nameBytesMax);
     if (channel !== undefined) return { reason: "channel", object: channel };
   }
   return undefined;
@@ -36,6 +41,7 @@ function deniedKey(
   patterns: NonNullable<User["keys"]>,
   spec: CommandSpec,
   args: readonly Uint8Array[],
+  nameBytesMax: number,
 ): string | undefined {
   if (spec.keysIn !== undefined) {
     // The key positions are known only for arguments that `check` accepts.
@@ -48,7 +54,7 @@ function deniedKey(
     const key = keys[at] as Uint8Array;
     // Deny oversized keys at once: matching megabytes against patterns would stall the node, and logging them would
     // fill its memory.
-    if (key.length > KEY_BYTES_MAX) return latin1(key.subarray(0, KEY_BYTES_MAX));
+    if (key.length > nameBytesMax) return latin1(key.subarray(0, nameBytesMax));
     const name = latin1(key);
     if (!mayUse(patterns, name, useOf(spec, args, at))) return name;
   }
@@ -110,11 +116,12 @@ function deniedChannel(
   allowed: NonNullable<User["channels"]>,
   spec: CommandSpec,
   args: readonly Uint8Array[],
+  nameBytesMax: number,
 ): string | undefined {
   const use = spec.channels?.use;
   if (use === undefined || use === "unsubscribe") return undefined;
   for (const bytes of channelsOf(spec, args)) {
-    if (bytes.length > CHANNEL_BYTES_MAX) return latin1(bytes.subarray(0, CHANNEL_BYTES_MAX));
+    if (bytes.length > nameBytesMax) return latin1(bytes.subarray(0, nameBytesMax));
     const channel = latin1(bytes);
     if (!allowed.some(({ text, glob }) => (use === "pattern" ? text === channel : glob.matches(channel))))
       return channel;

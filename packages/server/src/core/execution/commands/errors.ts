@@ -1,7 +1,6 @@
 import {
   COMMAND_VALUES_BYTES_MAX,
   type GroupId,
-  KEY_BYTES_MAX,
   latin1,
   SherdError,
   type Slot,
@@ -51,8 +50,8 @@ export const wrongForm = (container: string, name: string): ErrorReply =>
 
 export const wrongArity = (command: string): ErrorReply => err(`wrong number of arguments for '${command}' command`);
 
-export const keyTooLong = (keyBytes: number): Reply =>
-  err(`key is ${keyBytes} bytes long; at most ${KEY_BYTES_MAX} are allowed`);
+export const keyTooLong = (keyBytes: number, keyBytesMax: number): Reply =>
+  err(`key is ${keyBytes} bytes long; at most ${keyBytesMax} are allowed`);
 
 /** This is enough to recognize a key, and short enough for a log line. */
 const KEY_SHOWN_BYTES_MAX = 64;

@@ -5,6 +5,7 @@ import {
   hashSlotOf,
   hasOwnBuffer,
   type Level,
+  mapKeyOf,
   type Slot,
 } from "../../base/index.ts";
 import { type FoundKey, newRow, type Row, type RowHead } from "../../storage/store/index.ts";
@@ -64,7 +65,8 @@ export class Overlay implements TransactionRows {
     const database = databaseOf(slot);
     this.#lastKey = key;
     this.#lastSlot = slot;
-    this.#lastName = database === 0 ? this.latin1(key) : String.fromCharCode(0x100 + database) + this.latin1(key);
+    const name = mapKeyOf(this.latin1(key));
+    this.#lastName = database === 0 ? name : String.fromCharCode(0x100 + database) + name;
     return this.#lastName;
   }
 

@@ -5,6 +5,7 @@ import {
   KEY_BYTES_MAX,
   LEVEL_3,
   type Level,
+  requestLimitsAt,
   type Slot,
   slot as toSlot,
 } from "../../base/index.ts";
@@ -65,16 +66,21 @@ export function crossKeyError(first: KeyPlace, other: KeyPlace, shardOf: ShardOf
 const SLOT_WITHOUT_KEYS: Slot = toSlot(0);
 
 /** Returns the slot of the first key, or an error if a key is too long or the keys cannot be used together. */
-function slotOfAll(args: readonly Uint8Array[], positions: KeyPositions, shardOf: ShardOf | undefined): Slot | Reply {
+function slotOfAll(
+  args: readonly Uint8Array[],
+  positions: KeyPositions,
+  shardOf: ShardOf | undefined,
+  keyBytesMax: number,
+): Slot | Reply {
   const first = args[positions.first - 1];
   if (first === undefined) return SLOT_WITHOUT_KEYS;
-  if (first.length > KEY_BYTES_MAX) return keyTooLong(first.length);
+  if (first.length > keyBytesMax) return keyTooLong(first.length, keyBytesMax);
   const slot = slotOfKey(first);
   const last = lastKey(positions, args.length);
   let isSpread = false;
   for (let at = positions.first - 1 + positions.step; at <= last; at += positions.step) {
     const key = args[at] as Uint8Array;
-    if (key.length > KEY_BYTES_MAX) return keyTooLong(key.length);
+    if (key.length > keyBytesMax) return keyTooLong(key.length, keyBytesMax);
     const other = slotOfKey(key);
     if (other === slot) continue;
     const refusal = crossKeyError({ key: first, slot }, { key, slot: other }, shardOf);
@@ -109,11 +115,12 @@ export function validateCommand(
   args: readonly Uint8Array[],
   shardOf?: ShardOf,
   level?: Level,
+  keyBytesMax: number = level === undefined ? KEY_BYTES_MAX : requestLimitsAt(level).keyBytesMax,
 ): Slot | Reply {
   if (!arityFits(spec, args.length)) return wrongArity(spec.name);
   const refusal = checkArguments(spec, args, level);
   if (refusal !== undefined) return refusal;
   return spec.keysIn === undefined
-    ? slotOfAll(args, spec.keys, shardOf)
-    : slotOfAll(spec.keysIn(args), ALL_ARGUMENTS, shardOf);
+    ? slotOfAll(args, spec.keys, shardOf, keyBytesMax)
+    : slotOfAll(spec.keysIn(args), ALL_ARGUMENTS, shardOf, keyBytesMax);
 }

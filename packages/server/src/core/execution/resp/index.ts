@@ -13,10 +13,10 @@ export { ReplyStream } from "./reply-stream.ts";
 export { ReplyWriter, type RespVersion } from "./reply-writer.ts";
 export {
   type AuthState,
-  COMMAND_ARGS_MAX,
   INLINE_BYTES_MAX,
   INPUT_BYTES_FREE,
   type InputBudget,
+  type LimitsSource,
   Parsed,
   RequestParser,
 } from "./request-parser.ts";

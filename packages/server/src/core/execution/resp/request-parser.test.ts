@@ -1,9 +1,8 @@
 import { encodeCommand } from "@sherd/client/protocol";
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { bytesEqual, latin1, latin1Bytes, VALUE_BYTES_MAX } from "../../base/index.ts";
+import { bytesEqual, LEVEL_2_REQUEST_LIMITS, latin1, latin1Bytes, VALUE_BYTES_MAX } from "../../base/index.ts";
 import {
-  COMMAND_ARGS_MAX,
   INLINE_BYTES_MAX,
   INPUT_BYTES_FREE,
   type InputBudget,
@@ -183,12 +182,14 @@ test("the refusal comes before the value does, and the value is never kept", () 
 });
 
 test("commands with too many arguments or too many bytes are skipped", () => {
-  const many = encodeCommand(["DEL", ...Array.from({ length: COMMAND_ARGS_MAX }, () => "k")]);
+  const many = encodeCommand(["DEL", ...Array.from({ length: LEVEL_2_REQUEST_LIMITS.argumentsMax }, () => "k")]);
   const parser = new RequestParser(new Budget());
   parser.push(many);
   parser.push(latin1Bytes("PING\r\n"));
   expect(drain(parser)).toEqual([
-    { refused: `the command has ${COMMAND_ARGS_MAX + 1} arguments; at most ${COMMAND_ARGS_MAX} are allowed` },
+    {
+      refused: `the command has ${LEVEL_2_REQUEST_LIMITS.argumentsMax + 1} arguments; at most ${LEVEL_2_REQUEST_LIMITS.argumentsMax} are allowed`,
+    },
     ["PING"],
   ]);
   parser.push(encodeCommand(["X", new Uint8Array(VALUE_BYTES_MAX), new Uint8Array(VALUE_BYTES_MAX), "y"]));

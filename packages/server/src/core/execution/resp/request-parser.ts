@@ -1,17 +1,29 @@
-import { COMMAND_BYTES_MAX, EMPTY_BYTES, INPUT_MEMORY_FULL_TEXT, latin1, VALUE_BYTES_MAX } from "../../base/index.ts";
-import { INT64_TEXT_BYTES_MAX, parseInt64 } from "../commands/index.ts";
+import {
+  COMMAND_BYTES_MAX,
+  EMPTY_BYTES,
+  INPUT_MEMORY_FULL_TEXT,
+  LEVEL_2_REQUEST_LIMITS,
+  latin1,
+  REQUEST_LIMITS,
+  type RequestLimits,
+} from "../../base/index.ts";
+import {
+  argumentTooLong,
+  commandTooLong,
+  INT64_TEXT_BYTES_MAX,
+  parseInt64,
+  tooManyArguments,
+} from "../commands/index.ts";
 import { splitInline } from "./inline.ts";
 
 const KIB = 1024;
 const MIB = 1024 * 1024;
-/** The maximum number of arguments of one command. */
-export const COMMAND_ARGS_MAX = 16_384;
 /** The maximum length of an inline command, including its line ending. */
 export const INLINE_BYTES_MAX: number = 64 * KIB;
 /** An oversized argument is skipped, so that the connection stays usable. Above this size the connection is closed. */
 export const SKIPPED_BYTES_MAX: number = 512 * MIB;
 /** A command with too many arguments is also skipped. Above this count the connection is closed. */
-const SKIPPED_ARGS_MAX: number = 1024 * 1024;
+const SKIPPED_ARGS_MAX: number = 64 * 1024 * 1024;
 /** The maximum number of arguments from an unauthenticated client, as in Redis. */
 const UNAUTHENTICATED_ARGS_MAX = 10;
 /** The maximum length of an argument from an unauthenticated client, as in Redis. */
@@ -54,6 +66,11 @@ export interface AuthState {
 
 const STRICT: AuthState = { mayBeOpen: false };
 
+/** Provides the limits, which rise when the cluster's format level does. */
+export interface LimitsSource {
+  readonly requestLimits: RequestLimits;
+}
+
 const CR = 0x0d;
 const LF = 0x0a;
 const STAR = 0x2a;
@@ -77,6 +94,7 @@ export class RequestParser {
   unauthenticated = false;
   readonly #budget: InputBudget;
   readonly #auth: AuthState;
+  readonly #limits: LimitsSource;
   #charged = 0;
   #bytes: Uint8Array = EMPTY_BYTES;
   /** The command's first byte. `#at` is the first unparsed byte, and `#end` is the end of the input. */
@@ -106,7 +124,8 @@ export class RequestParser {
   #refusal: string | undefined;
   #problem = "";
 
-  constructor(budget: InputBudget, auth: AuthState = STRICT) {
+  constructor(budget: InputBudget, auth: AuthState = STRICT, limits: LimitsSource = { requestLimits: REQUEST_LIMITS }) {
+    this.#limits = limits;
     this.#budget = budget;
     this.#auth = auth;
   }
@@ -128,6 +147,19 @@ export class RequestParser {
 
   get argCount(): number {
     return this.#argCount;
+  }
+
+  /** Whether the command exceeds the limits of format level 2. */
+  get isLarge(): boolean {
+    const { argumentsMax, argumentBytesMax } = LEVEL_2_REQUEST_LIMITS;
+    return this.#argCount > argumentsMax || (this.#bounds[this.#argCount * 2 - 1] as number) > argumentBytesMax;
+  }
+
+  /** Stops accounting for the memory of the command, which the caller does from now on. Its arguments stay valid. */
+  releaseCommand(): void {
+    const rest = this.#bytes.slice(this.#start, this.#end);
+    this.close();
+    this.push(rest);
   }
 
   get problem(): string {
@@ -209,6 +241,7 @@ export class RequestParser {
           // Drop the chunk. It may be a view of a shared buffer, which an idle client would keep alive.
           this.close();
           this.#pointInto(EMPTY_BYTES);
+          if (this.#argCount > LEVEL_2_REQUEST_LIMITS.argumentsMax) this.#bounds.length = 0;
           return Parsed.more;
         }
         if (this.#bytes[this.#at] !== STAR) {
@@ -227,7 +260,8 @@ export class RequestParser {
         this.#argCount = 0;
         if (this.unauthenticated && count > UNAUTHENTICATED_ARGS_MAX)
           return this.#refuseUnauthenticated("unauthenticated multibulk length");
-        if (count > COMMAND_ARGS_MAX) return this.#refuse(tooManyArguments(count));
+        const limits = this.#limits.requestLimits;
+        if (count > limits.argumentsMax) return this.#refuse(tooManyArguments(count, limits));
       }
       const parsed = this.#skipping ? this.#skip() : this.#args();
       if (parsed !== Parsed.command) return parsed;
@@ -301,12 +335,9 @@ export class RequestParser {
     if (this.#skipping) return Parsed.command;
     if (this.unauthenticated && length > UNAUTHENTICATED_ARG_BYTES_MAX)
       return this.#refuseUnauthenticated("unauthenticated bulk length");
-    if (length > VALUE_BYTES_MAX) {
-      return this.#refuse(`an argument is ${length} bytes long; at most ${VALUE_BYTES_MAX} are allowed`);
-    }
-    if (this.#at - this.#start + length > COMMAND_BYTES_MAX) {
-      return this.#refuse(`the command is longer than the ${COMMAND_BYTES_MAX} bytes that are allowed`);
-    }
+    const limits = this.#limits.requestLimits;
+    if (length > limits.argumentBytesMax) return this.#refuse(argumentTooLong(length, limits));
+    if (this.#at - this.#start + length > limits.commandBytesMax) return this.#refuse(commandTooLong(limits));
     return Parsed.command;
   }
 
@@ -357,8 +388,8 @@ export class RequestParser {
     this.#start = this.#at;
     const first = args[0];
     if (first === undefined) return undefined;
-    if (args.length > COMMAND_ARGS_MAX) {
-      this.#problem = tooManyArguments(args.length);
+    if (args.length > this.#limits.requestLimits.argumentsMax) {
+      this.#problem = tooManyArguments(args.length, this.#limits.requestLimits);
       return Parsed.overLimit;
     }
     // Protects against cross-protocol scripting: a browser can be made to send an HTTP request with commands in its
@@ -414,7 +445,9 @@ export class RequestParser {
     const parsed = this.#at - this.#start;
     // A buffer that ended with the current argument would be copied again for each of many arguments.
     const endsHere = this.#bulkBytes >= 0 && (this.#missing === 1 || this.#bulkBytes > parsed);
-    const whole = endsHere ? parsed + this.#bulkBytes + 2 : COMMAND_BYTES_MAX;
+    // Options or the next command may follow, and a large argument must not be copied again for them.
+    const spare = this.#bulkBytes > COMMAND_BYTES_MAX ? 2 * INPUT_BYTES_FREE : 0;
+    const whole = endsHere ? parsed + this.#bulkBytes + 2 + spare : this.#limits.requestLimits.commandBytesMax;
     // Doubling keeps the copying linear. A length in a header is not enough to reserve memory: the bytes must arrive.
     return Math.max(needed, Math.min(whole, needed * 2));
   }
@@ -436,8 +469,5 @@ export class RequestParser {
     this.#owned = false;
   }
 }
-
-const tooManyArguments = (count: number): string =>
-  `the command has ${count} arguments; at most ${COMMAND_ARGS_MAX} are allowed`;
 
 const HTTP = /^(post|host:)$/i;

@@ -1,12 +1,16 @@
 import {
   assert,
   BumpAllocator,
+  CHANNEL_BYTES_MAX,
   DATABASES,
   databaseOf,
   inDatabase,
   LEVEL_3,
+  type Level,
+  requestLimitsAt,
   type Slot,
   u32At,
+  VALUE_BYTES_MAX,
 } from "../../base/index.ts";
 import { denialOf, isAlwaysAllowed, type User } from "../acl/index.ts";
 import {
@@ -163,7 +167,7 @@ export class Calls implements Commands {
     if (!arityFits(spec, args.length)) return WRONG_ARITY;
     const { readOnly, user, context, trace } = this.#run;
     if (spec.flags.includes("noscript") || spec.level > context.level) return NOT_FROM_SCRIPT;
-    const denied = user === undefined ? undefined : denialIn(user, spec, args);
+    const denied = user === undefined ? undefined : denialIn(user, spec, args, this.#run.context.level);
     if (denied !== undefined) return denied;
     if (readOnly && (isWrite(spec) || isPublish(spec))) return NO_WRITES;
     const reply =
@@ -230,6 +234,7 @@ export class Calls implements Commands {
       }
       case "publish":
       case "spublish":
+        if (context.level >= LEVEL_3 && isTooLargeToPublish(args)) return TOO_LARGE_TO_PUBLISH;
         context.chargeBuffered?.(EFFECT_BYTES + (first as Uint8Array).length + (second as Uint8Array).length);
         this.effects.push({
           type: "publish",
@@ -248,7 +253,9 @@ export class Calls implements Commands {
     const found = commandByName(name as Uint8Array);
     if (found === undefined) return undefined;
     const { user } = this.#run;
-    return user === undefined || denialIn(user, shardCommandOf(found, args), args) === undefined;
+    return (
+      user === undefined || denialIn(user, shardCommandOf(found, args), args, this.#run.context.level) === undefined
+    );
   }
 
   log(level: number, text: Uint8Array): void {
@@ -259,6 +266,13 @@ export class Calls implements Commands {
   }
 }
 
+/** Other nodes would drop such a message. */
+const isTooLargeToPublish = ([channel, message]: readonly Uint8Array[]): boolean =>
+  (channel as Uint8Array).length > CHANNEL_BYTES_MAX || (message as Uint8Array).length > VALUE_BYTES_MAX;
+const TOO_LARGE_TO_PUBLISH = err(
+  `the name of a channel may have ${CHANNEL_BYTES_MAX} bytes, and a message ${VALUE_BYTES_MAX}; nothing was published`,
+);
+
 const isPublish = ({ name }: CommandSpec): boolean => name === "publish" || name === "spublish";
 
 const DENIED: Readonly<Record<"command" | "key" | "channel", ErrorReply>> = {
@@ -267,9 +281,9 @@ const DENIED: Readonly<Record<"command" | "key" | "channel", ErrorReply>> = {
   channel: err("The user executing the script can't publish to the channel mentioned in the command"),
 };
 
-function denialIn(user: User, spec: CommandSpec, args: readonly Uint8Array[]): ErrorReply | undefined {
+function denialIn(user: User, spec: CommandSpec, args: readonly Uint8Array[], level: Level): ErrorReply | undefined {
   if (isAlwaysAllowed(spec)) return undefined;
-  const denial = denialOf(user, spec, args);
+  const denial = denialOf(user, spec, args, requestLimitsAt(level).keyBytesMax);
   return denial && DENIED[denial.reason];
 }
 

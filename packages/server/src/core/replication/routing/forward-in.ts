@@ -1,11 +1,11 @@
 import {
-  COMMAND_BYTES_MAX,
   type GroupId,
   hashSlotOf,
   isInAnySlots,
   META_GROUP,
   type NodeId,
   type RateLimitedLog,
+  REQUEST_LIMITS,
   type Slot,
   utf8Bytes,
 } from "../../base/index.ts";
@@ -79,8 +79,8 @@ export function validateForward(
   if (spec?.run === undefined) return unknown(opcode);
   let bytes = 0;
   for (const arg of args) bytes += arg.length;
-  if (bytes > COMMAND_BYTES_MAX) {
-    return err(`the command is ${bytes} bytes long; at most ${COMMAND_BYTES_MAX} are allowed`);
+  if (bytes > REQUEST_LIMITS.commandBytesMax) {
+    return err(`the command is ${bytes} bytes long; at most ${REQUEST_LIMITS.commandBytesMax} are allowed`);
   }
   const slot = validateCommand(spec, args, shardOf);
   // A command without keys may run in any slot of the shard.

@@ -1,24 +1,19 @@
 import {
-  COMMAND_BYTES_MAX,
   COMMAND_VALUES_BYTES_MAX,
   CONNECTION_OUTPUT_BYTES_MAX,
   ENTRY_COST_MAX,
   FORWARDS_INFLIGHT_MAX,
   INPUT_ITERATION_BYTES_MAX,
-  KEY_BYTES_MAX,
   LEADERLESS_HOLD_MS,
   REPLY_BYTES_MAX,
+  REQUEST_LIMITS,
   REQUEST_MS_MAX,
-  TRANSACTION_BYTES_MAX,
-  TRANSACTION_COMMANDS_MAX,
-  TRANSACTION_WATCHED_MAX,
   UNFINISHED_BYTES_MIN,
   UNFINISHED_CHECK_MS,
-  VALUE_BYTES_MAX,
   WAITING_BYTES_MAX,
   WAITING_REQUESTS_MAX,
 } from "../../base/index.ts";
-import { COMMAND_ARGS_MAX, INLINE_BYTES_MAX } from "../../execution/resp/index.ts";
+import { INLINE_BYTES_MAX } from "../../execution/resp/index.ts";
 import { CONNECTIONS_MAX } from "../admin/index.ts";
 import { CONNECTION_INFLIGHT_MAX, CONNECTIONS_INFLIGHT_MAX } from "./command-intake.ts";
 import { WAIT_MS_MAX } from "./handlers/index.ts";
@@ -29,10 +24,10 @@ import { TRANSACTION_LOCAL_COMMANDS_MAX } from "./transactions/index.ts";
 /** The limits that clients can reach, under their names in INFO. docs/use/limits.md explains them. */
 export const infoLimits: Readonly<Record<string, number>> = {
   limit_connections: CONNECTIONS_MAX,
-  limit_key_bytes: KEY_BYTES_MAX,
-  limit_value_bytes: VALUE_BYTES_MAX,
-  limit_command_arguments: COMMAND_ARGS_MAX,
-  limit_command_bytes: COMMAND_BYTES_MAX,
+  limit_key_bytes: REQUEST_LIMITS.keyBytesMax,
+  limit_value_bytes: REQUEST_LIMITS.argumentBytesMax,
+  limit_command_arguments: REQUEST_LIMITS.argumentsMax,
+  limit_command_bytes: REQUEST_LIMITS.commandBytesMax,
   limit_command_values_bytes: COMMAND_VALUES_BYTES_MAX,
   limit_entry_weight_bytes: ENTRY_COST_MAX,
   limit_inline_bytes: INLINE_BYTES_MAX,
@@ -46,10 +41,10 @@ export const infoLimits: Readonly<Record<string, number>> = {
   limit_unread_reply_bytes: CONNECTION_OUTPUT_BYTES_PAUSE,
   limit_held_reply_bytes: CONNECTION_OUTPUT_BYTES_MAX,
   limit_monitor_output_bytes: MONITOR_OUTPUT_BYTES_MAX,
-  limit_transaction_commands: TRANSACTION_COMMANDS_MAX,
-  limit_transaction_bytes: TRANSACTION_BYTES_MAX,
+  limit_transaction_commands: REQUEST_LIMITS.transactionCommandsMax,
+  limit_transaction_bytes: REQUEST_LIMITS.transactionBytesMax,
   limit_transaction_node_answers: TRANSACTION_LOCAL_COMMANDS_MAX,
-  limit_watched_keys: TRANSACTION_WATCHED_MAX,
+  limit_watched_keys: REQUEST_LIMITS.watchedKeysMax,
   limit_waiting_requests: WAITING_REQUESTS_MAX,
   limit_waiting_bytes: WAITING_BYTES_MAX,
   limit_forwarded_requests: FORWARDS_INFLIGHT_MAX,

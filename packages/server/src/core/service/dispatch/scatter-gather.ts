@@ -72,11 +72,17 @@ function partsOf(spec: CommandSpec, args: readonly Uint8Array[], node: NodeApi):
     if (group === undefined) return SLOT_NOT_SERVED;
     const part = parts.get(group) ?? { slot, args: [], positions: [] };
     parts.set(group, part);
-    part.args.push(...args.slice(position * step, (position + 1) * step));
+    for (let at = position * step; at < (position + 1) * step; at += 1) part.args.push(args[at] as Uint8Array);
     part.positions.push(position);
   }
   for (const part of parts.values()) {
-    const admitted = validateCommand(spec, part.args, (slot) => node.shardOf(slot));
+    const admitted = validateCommand(
+      spec,
+      part.args,
+      (slot) => node.shardOf(slot),
+      undefined,
+      node.requestLimits.keyBytesMax,
+    );
     if (typeof admitted !== "number") return admitted;
     part.slot = admitted;
   }

@@ -1,5 +1,5 @@
 import { keySlot } from "@sherd/client/protocol";
-import { compareBytes, PATTERN_BYTES_MAX, type Slot } from "../../base/index.ts";
+import { compareBytes, type RequestLimits, type Slot } from "../../base/index.ts";
 import { type ErrorReply, err } from "../../execution/commands/index.ts";
 import { decodeKeyPageReply, encodeKeyPageRequest, KEY_PAGE } from "../../execution/state-machine/index.ts";
 import type { NodeApi } from "../../node/index.ts";
@@ -26,7 +26,10 @@ export interface KeysFound {
   readonly next: KeyPosition | undefined;
 }
 
-export const PATTERN_TOO_LONG: ErrorReply = err(`the pattern is longer than ${PATTERN_BYTES_MAX} bytes`);
+/** Returns an error if the pattern is too long. */
+export const patternRefusalOf = ({ length }: Uint8Array, { patternBytesMax }: RequestLimits): ErrorReply | undefined =>
+  length > patternBytesMax ? err(`the pattern is longer than ${patternBytesMax} bytes`) : undefined;
+
 const NO_PAGE = err(
   "the shard's leader sent an unexpected reply, because it runs a different version of sherd than this node; upgrade all nodes",
 );

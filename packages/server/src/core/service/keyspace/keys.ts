@@ -1,4 +1,4 @@
-import { assert, type GroupId, KEY_PAGE_KEYS_MAX, PATTERN_BYTES_MAX, SLOT_COUNT, type Slot } from "../../base/index.ts";
+import { assert, type GroupId, KEY_PAGE_KEYS_MAX, SLOT_COUNT, type Slot } from "../../base/index.ts";
 import {
   AsyncReply,
   array,
@@ -9,7 +9,7 @@ import {
   type Reply,
 } from "../../execution/commands/index.ts";
 import type { NodeApi } from "../../node/index.ts";
-import { type KeyPosition, PATTERN_TOO_LONG, readKeys } from "./key-pages.ts";
+import { type KeyPosition, patternRefusalOf, readKeys } from "./key-pages.ts";
 import { type KeyspaceClient, type ShardSlots, slotsToRead } from "./shards.ts";
 
 const MIB = 1024 * 1024;
@@ -87,7 +87,8 @@ export class KeysCommand {
   /** Reads all shards concurrently, each page by page. */
   run([given]: readonly Uint8Array[], client: KeyspaceClient): Reply | AsyncReply {
     assert(given !== undefined, "the table says that KEYS has a pattern");
-    if (given.length > PATTERN_BYTES_MAX) return PATTERN_TOO_LONG;
+    const refusal = patternRefusalOf(given, this.#node.requestLimits);
+    if (refusal !== undefined) return refusal;
     if (this.#inFlight >= KEYS_IN_FLIGHT_MAX) return BUSY;
     const pattern = given.slice();
     const until = this.#uptimeMs() + KEYS_MS_MAX;

@@ -1,4 +1,4 @@
-import { KEY_PAGE_KEYS_MAX, latin1, PATTERN_BYTES_MAX, SLOT_COUNT, type Slot } from "../../base/index.ts";
+import { KEY_PAGE_KEYS_MAX, latin1, type RequestLimits, SLOT_COUNT, type Slot } from "../../base/index.ts";
 import {
   AsyncReply,
   array,
@@ -13,7 +13,7 @@ import {
 } from "../../execution/commands/index.ts";
 import { CURSOR_IDS_END } from "../../execution/state-machine/index.ts";
 import type { NodeApi } from "../../node/index.ts";
-import { type KeyPosition, PATTERN_TOO_LONG, readKeys } from "./key-pages.ts";
+import { type KeyPosition, patternRefusalOf, readKeys } from "./key-pages.ts";
 import { keysOfType } from "./keys-of-type.ts";
 import { type KeyspaceClient, type ShardSlots, slotsToRead } from "./shards.ts";
 
@@ -63,7 +63,7 @@ export function scan(
   node: NodeApi,
   uptimeMs: () => number,
 ): Reply | AsyncReply {
-  const options = scanOptions(args);
+  const options = scanOptions(args, node.requestLimits);
   if ("type" in options) return options;
   const { pattern, count, kind } = options;
   const until = uptimeMs() + SCAN_MS;
@@ -110,7 +110,7 @@ export function scan(
 const cursorAndKeys = (next: KeyPosition | undefined, keys: readonly Uint8Array[]): Reply =>
   array([bulkText(next === undefined ? "0" : String(next.place * SLOT_COUNT + next.slot)), array(keys.map(bulk))]);
 
-function scanOptions(args: readonly Uint8Array[]): ScanOptions | Reply {
+function scanOptions(args: readonly Uint8Array[], limits: RequestLimits): ScanOptions | Reply {
   const from = positionOf(args[0] as Uint8Array);
   if (from === undefined) return INVALID_CURSOR;
   let pattern: Uint8Array | undefined;
@@ -127,11 +127,13 @@ function scanOptions(args: readonly Uint8Array[]): ScanOptions | Reply {
         count = Number(given);
         break;
       }
-      case "match":
-        if (value.length > PATTERN_BYTES_MAX) return PATTERN_TOO_LONG;
+      case "match": {
+        const refusal = patternRefusalOf(value, limits);
+        if (refusal !== undefined) return refusal;
         // Copy the pattern, because it is sent with every read.
         pattern = value.slice();
         break;
+      }
       case "type":
         kind = word(value);
         break;

@@ -96,7 +96,8 @@ function unsubscribe(pubsub: PubSub, word: string, kind: SubscriptionKind): Node
 function publish(pubsub: PubSub, node: NodeApi, sharded: boolean): NodeHandler<PubSubClient> {
   return (args, client) => {
     const [channel, message] = args as [Uint8Array, Uint8Array];
-    if (channel.length > CHANNEL_BYTES_MAX) return nameTooLong(channel.length);
+    const { keyBytesMax } = node.requestLimits;
+    if (channel.length > keyBytesMax) return nameTooLong(channel.length, keyBytesMax);
     const moved = sharded ? redirected(node, client, [channel]) : undefined;
     return moved ?? integer(pubsub.publish(sharded, channel, message));
   };

@@ -1,4 +1,4 @@
-import { assert, CHANNEL_BYTES_MAX, Glob, latin1, latin1Bytes } from "../../base/index.ts";
+import { assert, Glob, latin1, latin1Bytes } from "../../base/index.ts";
 import { type ErrorReply, err } from "../../execution/commands/index.ts";
 import type { NodeApi } from "../../node/index.ts";
 import { SubscriberOutputLimits } from "./output-limits.ts";
@@ -35,8 +35,8 @@ interface Pattern {
 
 const KINDS: readonly SubscriptionKind[] = ["channel", "pattern", "shardChannel"];
 
-export const nameTooLong = (length: number): ErrorReply =>
-  err(`the name of a channel is ${length} bytes long; at most ${CHANNEL_BYTES_MAX} are allowed`);
+export const nameTooLong = (length: number, bytesMax: number): ErrorReply =>
+  err(`the name of a channel is ${length} bytes long; at most ${bytesMax} are allowed`);
 const TOO_MANY = err(
   `a connection has at most ${CONNECTION_SUBSCRIPTIONS_MAX} subscriptions; open another, or subscribe to a pattern`,
 );
@@ -105,8 +105,9 @@ export class PubSub {
     kind: SubscriptionKind,
     names: readonly string[],
   ): ErrorReply | undefined {
-    const longest = names.find((name) => name.length > CHANNEL_BYTES_MAX);
-    if (longest !== undefined) return nameTooLong(longest.length);
+    const { keyBytesMax } = this.#node.requestLimits;
+    const longest = names.find((name) => name.length > keyBytesMax);
+    if (longest !== undefined) return nameTooLong(longest.length, keyBytesMax);
     const own = subscriber?.names[kind];
     const added = own === undefined ? names : names.filter((name) => !own.has(name));
     if ((subscriber?.total ?? 0) + added.length > CONNECTION_SUBSCRIPTIONS_MAX) return TOO_MANY;
@@ -219,6 +220,6 @@ export class PubSub {
 
 const costOf = (name: string): number => name.length + SUBSCRIPTION_OVERHEAD_BYTES;
 
-/** Returns the worst-case cost of matching one message against the pattern. */
+/** Returns the worst-case cost of matching the pattern against a channel name of 1 KiB. Longer names cost more. */
 const stepsOf = (name: string, { searchBytes }: Glob): number =>
-  PATTERN_OVERHEAD_STEPS + name.length + searchBytes * CHANNEL_BYTES_MAX;
+  PATTERN_OVERHEAD_STEPS + name.length + searchBytes * KIB;

@@ -1,4 +1,4 @@
-import { assert, hashSlotOf, latin1, mark, type Slot } from "../../base/index.ts";
+import { assert, hashSlotOf, latin1, mapKeyOf, mark, type Slot } from "../../base/index.ts";
 import type { Engine, Env } from "../../env/index.ts";
 import { corruptionError } from "./corruption.ts";
 import type { Databases } from "./databases.ts";
@@ -245,7 +245,7 @@ export class Fetches {
       requests = new Map();
       this.#requests.set(keyIndex, requests);
     }
-    const name = String.fromCharCode(slot) + key;
+    const name = String.fromCharCode(slot) + mapKeyOf(key);
     let request = requests.get(name);
     // A request in flight for a head may discard the value, so a fetch that needs the value makes a new request.
     if (request === undefined || (request.started && headOnly !== true && !request.withValue)) {

@@ -1,4 +1,4 @@
-import { COMMAND_BYTES_MAX, DATABASES, ELECTION_TICKS, TICK_MS, VALUE_BYTES_MAX } from "../../../base/index.ts";
+import { DATABASES, ELECTION_TICKS, REQUEST_LIMITS, TICK_MS } from "../../../base/index.ts";
 import {
   SUBSCRIBER_UNREAD_BYTES_MAX,
   SUBSCRIBER_UNREAD_BYTES_SOFT,
@@ -61,7 +61,7 @@ export const fixedSettings = (directory: string, debugCommand: string): Setting[
   fixed("appendfsync", "always", ALWAYS_SYNCED),
   fixed("appendonly", "yes", ALWAYS_SYNCED),
   fixed("client-output-buffer-limit", OUTPUT_LIMITS, CONSTANT),
-  fixed("client-query-buffer-limit", String(COMMAND_BYTES_MAX), CONSTANT),
+  fixed("client-query-buffer-limit", String(REQUEST_LIMITS.commandBytesMax), CONSTANT),
   fixed("cluster-enabled", "yes", "every node is part of a cluster"),
   fixed("cluster-node-timeout", String(TICK_MS * ELECTION_TICKS), CONSTANT),
   fixed("cluster-require-full-coverage", "no", "a shard without a leader does not stop the other shards from serving"),
@@ -74,7 +74,7 @@ export const fixedSettings = (directory: string, debugCommand: string): Setting[
   fixed("maxmemory-policy", "noeviction", NOT_EVICTED),
   fixed("min-replicas-to-write", "0", ALWAYS_SYNCED),
   fixed("min-slaves-to-write", "0", ALWAYS_SYNCED),
-  fixed("proto-max-bulk-len", String(VALUE_BYTES_MAX), CONSTANT),
+  fixed("proto-max-bulk-len", String(REQUEST_LIMITS.argumentBytesMax), CONSTANT),
   fixed("replicaof", "", LEADERS),
   fixed("slaveof", "", LEADERS),
   hidden("aclfile", USERS),

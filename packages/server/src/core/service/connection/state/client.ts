@@ -2,7 +2,13 @@ import type { GroupId } from "../../../base/index.ts";
 import type { User } from "../../../execution/acl/index.ts";
 import type { ReplyMemory } from "../../../execution/admission/index.ts";
 import type { AsyncReply, CommandSpec, Reply } from "../../../execution/commands/index.ts";
-import { type AuthState, type InputBudget, RequestParser, type RespVersion } from "../../../execution/resp/index.ts";
+import {
+  type AuthState,
+  type InputBudget,
+  type LimitsSource,
+  RequestParser,
+  type RespVersion,
+} from "../../../execution/resp/index.ts";
 import type { PubSubClient, PushedMessage, Subscriber } from "../../pubsub/index.ts";
 import {
   type ClientSocket,
@@ -106,7 +112,13 @@ export abstract class Client implements RequestOwner, PubSubClient {
       input,
       backlogs,
       replyMemory,
-    }: { readonly replyMemory: ReplyMemory; readonly input: InputBudget; readonly backlogs: Backlogs<Client> },
+      node,
+    }: {
+      readonly node: LimitsSource;
+      readonly replyMemory: ReplyMemory;
+      readonly input: InputBudget;
+      readonly backlogs: Backlogs<Client>;
+    },
     access: AuthState & { readonly initial: User | undefined },
     openedMs: number,
     nowMs: number,
@@ -118,7 +130,7 @@ export abstract class Client implements RequestOwner, PubSubClient {
     this.openedMs = openedMs;
     this.activeMs = nowMs;
     this.backlog = new InputBacklog(this, backlogs);
-    this.parser = new RequestParser(input, access);
+    this.parser = new RequestParser(input, access, node);
     this.replies = new ReplyQueue(socket, this.order, replyMemory);
     this.user = access.initial;
   }

@@ -5,9 +5,9 @@ import {
   INPUT_MEMORY_FULL_TEXT,
   inAnySlots,
   isInAnySlots,
+  LEVEL_2_REQUEST_LIMITS,
+  type RequestLimits,
   type Slot,
-  TRANSACTION_BYTES_MAX,
-  TRANSACTION_COMMANDS_MAX,
 } from "../../../base/index.ts";
 import type { User } from "../../../execution/acl/index.ts";
 import {
@@ -27,10 +27,17 @@ import { LocalCommandBudget, type Queued } from "./queued.ts";
 /** The memory that a queued argument of a local command takes in addition to its bytes. */
 export const TRANSACTION_ARGUMENT_OVERHEAD_BYTES = 100;
 
+/**
+ * The memory of a queued command in addition to its bytes, mostly for its estimated cost. It is reserved only for the
+ * commands of a long transaction, where it adds up.
+ */
+const COMMAND_OVERHEAD_BYTES = 200;
+
 export const INPUT_MEMORY_FULL: ErrorReply = err(INPUT_MEMORY_FULL_TEXT);
-export const TOO_LARGE: ErrorReply = err(
-  `the transaction is too large: at most ${TRANSACTION_COMMANDS_MAX} commands and ${TRANSACTION_BYTES_MAX} bytes are allowed`,
-);
+export const transactionTooLarge = ({ transactionCommandsMax, transactionBytesMax }: RequestLimits): ErrorReply =>
+  err(
+    `the transaction is too large: at most ${transactionCommandsMax} commands and ${transactionBytesMax} bytes are allowed`,
+  );
 
 /**
  * The location of a command's first key. `key` is undefined for a script without keys, which runs where the other keys
@@ -48,7 +55,8 @@ export class Multi {
   readonly user: User | undefined;
   /** The database of the next queued command. A queued SELECT changes it. */
   database: number;
-  encoder: TransactionEncoder = new TransactionEncoder();
+  encoder: TransactionEncoder;
+  readonly limits: RequestLimits;
   /** The estimated cost of the queued commands. */
   costs: CostAccumulator = new CostAccumulator(true);
   queue: Queued[] = [];
@@ -66,6 +74,9 @@ export class Multi {
   location: KeyLocation | undefined;
   /** The error for EXEC if the keys span more slots or shards than the client may use. */
   crossSlotError: Reply | undefined;
+  /** The size and the keys of the queued commands, which the limits refer to. */
+  #bytes = 0;
+  #keys = 0;
   readonly #input: InputBudget;
   readonly #shardOf: ShardOf | undefined;
 
@@ -75,7 +86,10 @@ export class Multi {
     input: InputBudget,
     shardOf: ShardOf | undefined,
     nowMs: () => number,
+    limits: RequestLimits,
   ) {
+    this.limits = limits;
+    this.encoder = new TransactionEncoder(limits);
     this.user = user;
     this.database = database;
     this.#shardOf = shardOf;
@@ -87,7 +101,7 @@ export class Multi {
   abort(): void {
     this.end();
     this.aborted = true;
-    this.encoder = new TransactionEncoder();
+    this.encoder = new TransactionEncoder(this.limits);
     this.costs = new CostAccumulator(true);
     this.queue = [];
     this.expensiveLocalCount = 0;
@@ -99,13 +113,18 @@ export class Multi {
     this.takenBytes = 0;
   }
 
-  /** Queues a command for the shard, or returns an error. */
-  add(spec: CommandSpec, args: readonly Uint8Array[], location: KeyLocation): ErrorReply | undefined {
+  /** Queues a command for the shard, which names this many keys, or returns an error. */
+  add(spec: CommandSpec, args: readonly Uint8Array[], location: KeyLocation, keys: number): ErrorReply | undefined {
+    const { transactionKeysMax } = this.limits;
+    this.#keys += keys;
+    if (!this.aborted && this.#keys > transactionKeysMax) {
+      return err(`the transaction is too large: its commands may name ${transactionKeysMax} keys in total`);
+    }
     const refusal = this.#take(args, 0, spec);
     if (refusal !== undefined || this.aborted) return refusal;
     if (spec.flags.includes("denyoom")) this.spec = transactions.grow;
     else if (spec.flags.includes("write") && this.spec === transactions.read) this.spec = transactions.write;
-    if (!this.encoder.add(spec.opcode, args, databaseOf(location.slot))) return TOO_LARGE;
+    if (!this.encoder.add(spec.opcode, args, databaseOf(location.slot))) return transactionTooLarge(this.limits);
     this.costs.add(spec, args);
     this.addLocation(location);
     return undefined;
@@ -138,9 +157,18 @@ export class Multi {
     if (this.aborted) return undefined;
     let bytes = overheadBytes * args.length;
     for (const arg of args) bytes += arg.length;
-    if (this.takenBytes + bytes > TRANSACTION_BYTES_MAX || this.queue.length >= TRANSACTION_COMMANDS_MAX) {
-      return TOO_LARGE;
+    if (
+      this.#bytes + bytes > this.limits.transactionBytesMax ||
+      this.queue.length >= this.limits.transactionCommandsMax
+    ) {
+      return transactionTooLarge(this.limits);
     }
+    this.#bytes += bytes;
+    // The lengths of many short arguments add up as well.
+    const isLong =
+      this.queue.length >= LEVEL_2_REQUEST_LIMITS.transactionCommandsMax ||
+      this.encoder.bytes > LEVEL_2_REQUEST_LIMITS.transactionBytesMax;
+    if (isLong) bytes += COMMAND_OVERHEAD_BYTES + 4 * args.length;
     if (!this.#input.reserve(bytes)) return INPUT_MEMORY_FULL;
     this.takenBytes += bytes;
     this.queue.push(queued);

@@ -2,9 +2,7 @@ import { expect, test } from "vitest";
 import {
   CHANNEL_BYTES_MAX,
   CONNECTION_OUTPUT_BYTES_MAX,
-  TRANSACTION_BYTES_MAX,
-  TRANSACTION_COMMANDS_MAX,
-  TRANSACTION_WATCHED_MAX,
+  LEVEL_2_REQUEST_LIMITS,
   VALUE_BYTES_MAX,
 } from "../../../base/index.ts";
 import { errorReply, OK } from "../../../execution/commands/index.ts";
@@ -238,7 +236,7 @@ test("a transaction is limited in size, and counts against the node's input budg
   client.ask("MULTI");
   expect(client.ask("SET", "k", value)).toBe("QUEUED");
   expect(connections.input.takenBytes).toBe(VALUE_BYTES_MAX + 1);
-  expect(client.ask("SET", "k", new Uint8Array(TRANSACTION_BYTES_MAX - VALUE_BYTES_MAX))).toMatch(
+  expect(client.ask("SET", "k", new Uint8Array(LEVEL_2_REQUEST_LIMITS.transactionBytesMax - VALUE_BYTES_MAX))).toMatch(
     /^-ERR the transaction is too large/,
   );
   expect(client.ask("EXEC")).toBe(ABORTED);
@@ -250,11 +248,11 @@ test("a transaction is limited in size, and counts against the node's input budg
 
   const second = new FakeClient(connections);
   second.ask("MULTI");
-  second.pipeline(...Array.from({ length: TRANSACTION_COMMANDS_MAX }, () => ["PING"]));
+  second.pipeline(...Array.from({ length: LEVEL_2_REQUEST_LIMITS.transactionCommandsMax }, () => ["PING"]));
   expect(new Set(second.take())).toEqual(new Set(["QUEUED"]));
   expect(second.ask("PING")).toMatch(/^-ERR the transaction is too large/);
   second.ask("DISCARD");
-  const keys = Array.from({ length: TRANSACTION_WATCHED_MAX }, () => "k");
+  const keys = Array.from({ length: LEVEL_2_REQUEST_LIMITS.watchedKeysMax }, () => "k");
   expect(second.ask("WATCH", ...keys)).toBe("OK");
   expect(second.ask("WATCH", "k")).toBe("-ERR at most 1024 keys may be watched at a time");
 });

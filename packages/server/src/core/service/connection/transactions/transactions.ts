@@ -1,4 +1,4 @@
-import { assert, LEVEL_NEWEST, TRANSACTION_BYTES_MAX } from "../../../base/index.ts";
+import { assert, LEVEL_NEWEST } from "../../../base/index.ts";
 import {
   arityFits,
   type CommandSpec,
@@ -29,7 +29,7 @@ import {
 import { DeferredReply, type InFlightRequest } from "../requests/index.ts";
 import { type Client, type HeldTransaction, isExpensive, type SharedState } from "../state/index.ts";
 import { ExecRequest, merge } from "./exec-request.ts";
-import { Multi, TOO_LARGE } from "./multi.ts";
+import { Multi, transactionTooLarge } from "./multi.ts";
 import { isLocal } from "./queued.ts";
 import { Watches } from "./watches.ts";
 
@@ -131,8 +131,12 @@ export class Transactions implements HeldTransaction {
     switch (spec.name) {
       case "multi":
         if (this.#multi !== undefined) return err("MULTI calls can not be nested");
-        this.#multi = new Multi(this.#client, this.#shared.input, this.#shardOf, () =>
-          this.#shared.serverInfo.uptimeMs(),
+        this.#multi = new Multi(
+          this.#client,
+          this.#shared.input,
+          this.#shardOf,
+          () => this.#shared.serverInfo.uptimeMs(),
+          this.#shared.node.requestLimits,
         );
         return OK;
       case "discard":
@@ -209,9 +213,10 @@ export class Transactions implements HeldTransaction {
     // Redirect a cluster client immediately, so that it does not queue commands on a node that will not run them.
     const moved = redirect && !(stale && !isWrite(spec)) ? movedTo(node, slot, group) : undefined;
     if (moved !== undefined) return moved;
-    const keyLocation = { key: keysOf(spec, args)[0], slot, group };
+    const keys = keysOf(spec, args);
+    const keyLocation = { key: keys[0], slot, group };
     const script = withAclRules(user, spec, args);
-    return multi.add(script?.spec ?? spec, script?.args ?? args, keyLocation);
+    return multi.add(script?.spec ?? spec, script?.args ?? args, keyLocation, keys.length);
   }
 
   #watch(args: readonly Uint8Array[]): Reply | InFlightRequest | undefined {
@@ -219,7 +224,7 @@ export class Transactions implements HeldTransaction {
     const { database } = this.#client;
     const slot = this.#shared.dispatcher.routeToOneShard(transactions.watch, args, database, this.#shardOf);
     if (typeof slot !== "number") return slot;
-    const refusal = this.#watches.conflict(args, slot);
+    const refusal = this.#watches.conflict(args, slot, this.#shared.node.requestLimits);
     // An earlier WATCH that is still in flight may fail, and then this WATCH no longer conflicts with it.
     if (refusal !== undefined) return this.#watches.isInFlight ? undefined : refusal;
     const group = this.#shared.node.shardOf(slot);
@@ -248,7 +253,7 @@ export class Transactions implements HeldTransaction {
     if (multi.crossSlotError !== undefined) return multi.crossSlotError;
     if (multi.location === undefined) return merge(multi.queue, []);
     const argument = multi.encoder.finish(versions, untilMs);
-    if (argument.length > TRANSACTION_BYTES_MAX) return TOO_LARGE;
+    if (argument.length > multi.limits.transactionBytesMax) return transactionTooLarge(multi.limits);
     const { user, spec: shardSpec, location, queue } = multi;
     // Reuse the cost estimate, to avoid a second scan of possibly thousands of commands.
     const commands = shardSpec.commandsIn?.([argument]);

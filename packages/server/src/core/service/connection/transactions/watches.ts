@@ -1,11 +1,4 @@
-import {
-  assert,
-  databaseOf,
-  type GroupId,
-  type Slot,
-  TRANSACTION_WATCHED_MAX,
-  utf8Bytes,
-} from "../../../base/index.ts";
+import { assert, databaseOf, type GroupId, type RequestLimits, type Slot, utf8Bytes } from "../../../base/index.ts";
 import {
   type CommandSpec,
   commandByName,
@@ -23,7 +16,6 @@ import type { InputBudget } from "../../../execution/resp/index.ts";
 import { InFlightRequest, type RequestOwner } from "../requests/index.ts";
 import { INPUT_MEMORY_FULL, TRANSACTION_ARGUMENT_OVERHEAD_BYTES } from "./multi.ts";
 
-const TOO_MANY_WATCHED = err(`at most ${TRANSACTION_WATCHED_MAX} keys may be watched at a time`);
 const WATCH = commandByName(utf8Bytes("watch")) as CommandSpec;
 
 /** A WATCH in flight. The shard replies with the keys' versions, and the client gets OK. */
@@ -72,6 +64,7 @@ export class WatchRequest extends InFlightRequest {
     const database = databaseOf(this.slot);
     this.watched = this.args.map((key, at) => ({ key, version: numbers[at] as number, database }));
     this.untilMs = numbers[this.args.length] ?? Number.POSITIVE_INFINITY;
+    this.#watches.completed(this);
     super.complete(OK);
   }
 }
@@ -85,6 +78,10 @@ export class Watches {
   readonly #shardOf: ShardOf | undefined;
   /** One request for each WATCH that has not failed. */
   #requests: WatchRequest[] = [];
+  /** The requests whose versions have not arrived. Totals are kept, because a client may send one WATCH per key. */
+  readonly #inFlight: Set<WatchRequest> = new Set();
+  #keys = 0;
+  #bytes = 0;
 
   constructor(input: InputBudget, shardOf: ShardOf | undefined) {
     this.#input = input;
@@ -98,16 +95,16 @@ export class Watches {
 
   /** The number of watched keys. */
   get keys(): number {
-    return this.#requests.reduce((sum, { args }) => sum + args.length, 0);
+    return this.#keys;
   }
 
   get bytes(): number {
-    return this.#requests.reduce((sum, { bytes }) => sum + bytes, 0);
+    return this.#bytes;
   }
 
   /** Whether a WATCH is still in flight. */
   get isInFlight(): boolean {
-    return this.#requests.some(({ watched }) => watched === undefined);
+    return this.#inFlight.size > 0;
   }
 
   get versions(): Watched[] {
@@ -116,7 +113,7 @@ export class Watches {
 
   /** When the first field of a watched hash expires, or 0 if none does. */
   get untilMs(): number {
-    const firstMs = Math.min(...this.#requests.map(({ untilMs }) => untilMs));
+    const firstMs = this.#requests.reduce((ms, { untilMs }) => Math.min(ms, untilMs), Number.POSITIVE_INFINITY);
     return Number.isFinite(firstMs) ? firstMs : 0;
   }
 
@@ -126,13 +123,15 @@ export class Watches {
   }
 
   /** Returns an error if these keys cannot be watched in addition to the current ones. */
-  conflict(args: readonly Uint8Array[], slot: Slot): Reply | undefined {
+  conflict(args: readonly Uint8Array[], slot: Slot, { watchedKeysMax }: RequestLimits): Reply | undefined {
     const { first } = this;
     const place = { key: args[0] as Uint8Array, slot };
     const refusal =
       first && crossKeyError({ key: first.args[0] as Uint8Array, slot: first.slot }, place, this.#shardOf);
     if (refusal !== undefined) return refusal;
-    return this.keys + args.length > TRANSACTION_WATCHED_MAX ? TOO_MANY_WATCHED : undefined;
+    return this.keys + args.length > watchedKeysMax
+      ? err(`at most ${watchedKeysMax} keys may be watched at a time`)
+      : undefined;
   }
 
   /** Builds the request that reads the keys' versions from the shard. */
@@ -148,20 +147,34 @@ export class Watches {
     const keys = args.map((arg) => arg.slice());
     const request = new WatchRequest(owner, keys, bytes, slot, group, arrivedUs, this);
     this.#requests.push(request);
+    this.#inFlight.add(request);
+    this.#keys += keys.length;
+    this.#bytes += bytes;
     return request;
+  }
+
+  /** The versions of a WATCH have arrived. */
+  completed(request: WatchRequest): void {
+    this.#inFlight.delete(request);
   }
 
   /** Removes a WATCH that failed, and so has no effect. */
   forget(refused: WatchRequest): void {
-    const at = this.#requests.indexOf(refused);
+    const at = this.#requests.lastIndexOf(refused);
     // UNWATCH may have arrived before the shard's reply.
     if (at < 0) return;
     this.#requests.splice(at, 1);
+    this.#inFlight.delete(refused);
+    this.#keys -= refused.args.length;
+    this.#bytes -= refused.bytes;
     this.#input.release(refused.bytes);
   }
 
   end(): void {
     this.#input.release(this.bytes);
     this.#requests = [];
+    this.#inFlight.clear();
+    this.#keys = 0;
+    this.#bytes = 0;
   }
 }
