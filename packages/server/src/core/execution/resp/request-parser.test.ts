@@ -32,6 +32,10 @@ class Budget implements InputBudget {
 
 type Found = readonly string[] | { readonly refused: string } | { readonly broken: string };
 
+/** The limits of level 2 are small enough to reach quickly. */
+const parserOf = (budget: Budget): RequestParser =>
+  new RequestParser(budget, undefined, { requestLimits: LEVEL_2_REQUEST_LIMITS });
+
 /** Returns everything that the parser can produce now, with arguments decoded as latin1. */
 function drain(parser: RequestParser): Found[] {
   const found: Found[] = [];
@@ -51,7 +55,7 @@ function drain(parser: RequestParser): Found[] {
 }
 
 function parse(...chunks: string[]): Found[] {
-  const parser = new RequestParser(new Budget());
+  const parser = parserOf(new Budget());
   return chunks.flatMap((chunk) => {
     parser.push(latin1Bytes(chunk));
     return drain(parser);
@@ -125,7 +129,7 @@ test("the commands do not depend on chunk boundaries, and views of earlier comma
   fc.assert(
     fc.property(fc.array(command, { maxLength: 10 }), cuts, (commands, at) => {
       const wire = Buffer.concat(commands.map((args) => encodeCommand(args)));
-      const parser = new RequestParser(new Budget());
+      const parser = parserOf(new Budget());
       const views: Uint8Array[][] = [];
       for (const chunk of cut(wire, at)) {
         parser.push(chunk);
@@ -146,7 +150,7 @@ test("byte by byte, an oversized argument costs one error and nothing else", () 
     { refused: `an argument is ${VALUE_BYTES_MAX + 1} bytes long; at most ${VALUE_BYTES_MAX} are allowed` },
     ["GET", "k"],
   ];
-  const whole = new RequestParser(new Budget());
+  const whole = parserOf(new Budget());
   whole.push(wire);
   expect(drain(whole)).toEqual(expected);
 
@@ -155,7 +159,7 @@ test("byte by byte, an oversized argument costs one error and nothing else", () 
   const starts = [...Array(24).keys()].map((n) => text + n);
   const ends = [...Array(32).keys()].map((n) => wire.length - 1 - n);
   for (const at of [...starts, ...ends]) {
-    const parser = new RequestParser(new Budget());
+    const parser = parserOf(new Budget());
     const found: Found[] = [];
     for (const chunk of [wire.subarray(0, at), wire.subarray(at, at + 1), wire.subarray(at + 1)]) {
       parser.push(chunk);
@@ -167,7 +171,7 @@ test("byte by byte, an oversized argument costs one error and nothing else", () 
 
 test("the refusal comes before the value does, and the value is never kept", () => {
   const budget = new Budget();
-  const parser = new RequestParser(budget);
+  const parser = parserOf(budget);
   const bytes = VALUE_BYTES_MAX * 4;
   parser.push(latin1Bytes(`*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$${bytes}\r\n`));
   expect(drain(parser)).toHaveLength(1);
@@ -183,7 +187,7 @@ test("the refusal comes before the value does, and the value is never kept", () 
 
 test("commands with too many arguments or too many bytes are skipped", () => {
   const many = encodeCommand(["DEL", ...Array.from({ length: LEVEL_2_REQUEST_LIMITS.argumentsMax }, () => "k")]);
-  const parser = new RequestParser(new Budget());
+  const parser = parserOf(new Budget());
   parser.push(many);
   parser.push(latin1Bytes("PING\r\n"));
   expect(drain(parser)).toEqual([
@@ -201,7 +205,7 @@ test("commands with too many arguments or too many bytes are skipped", () => {
 
 test("when the input budget is exhausted, the growing command is rejected and its memory released", () => {
   const budget = new Budget(1024 * 1024);
-  const parser = new RequestParser(budget);
+  const parser = parserOf(budget);
   const value = new Uint8Array(4 * 1024 * 1024);
   const wire = encodeCommand(["SET", "k", value]);
   const found: Found[] = [];
@@ -228,7 +232,7 @@ test("when the input budget is exhausted, the growing command is rejected and it
 
 test("the unused capacity of a partial command's buffer counts against the budget", () => {
   const budget = new Budget();
-  const parser = new RequestParser(budget);
+  const parser = parserOf(budget);
   const wire = encodeCommand(["SET", "k", new Uint8Array(VALUE_BYTES_MAX)]);
   for (let at = 0; at < wire.length; at += 64 * 1024) {
     parser.push(wire.slice(at, at + 64 * 1024));
@@ -240,7 +244,7 @@ test("the unused capacity of a partial command's buffer counts against the budge
 
 test("a large command that was parsed holds no memory while its client is idle", () => {
   const budget = new Budget();
-  const parser = new RequestParser(budget);
+  const parser = parserOf(budget);
   const wire = encodeCommand(["SET", "k", new Uint8Array(VALUE_BYTES_MAX)]);
   let highest = 0;
   for (let at = 0; at < wire.length; at += 64 * 1024) {
@@ -259,7 +263,7 @@ test("a large command that was parsed holds no memory while its client is idle",
 
 test("a large value in small chunks takes linear time", () => {
   const budget = new Budget();
-  const parser = new RequestParser(budget);
+  const parser = parserOf(budget);
   const value = new Uint8Array(VALUE_BYTES_MAX).fill(7);
   const wire = encodeCommand(["SET", "k", value]);
   const step = 1_000;
@@ -277,7 +281,7 @@ test("a large value in small chunks takes linear time", () => {
 
 test("a command of many arguments is copied a few times, not once for each chunk", () => {
   const budget = new Budget();
-  const parser = new RequestParser(budget);
+  const parser = parserOf(budget);
   const bytes = encodeCommand(Array.from({ length: 8_000 }, () => new Uint8Array(1_000)));
   const buffers = new Set<number>();
   for (let at = 0; at < bytes.length; at += INPUT_BYTES_FREE) {
@@ -314,7 +318,7 @@ test("arbitrary bytes never make the parser throw, or reserve memory because of 
   fc.assert(
     fc.property(fc.array(noise, { maxLength: 60 }), cuts, (words, at) => {
       const budget = new Budget();
-      const parser = new RequestParser(budget);
+      const parser = parserOf(budget);
       const wire = latin1Bytes(words.join("").replace(/[^\0-\xff]/g, "?"));
       for (const chunk of cut(wire, at)) {
         parser.push(chunk);
@@ -332,7 +336,7 @@ test("nothing that alternates can exhaust the stack", () => {
 });
 
 test("rejecting a command whose last argument has arrived does not skip the next command", () => {
-  const parser = new RequestParser(new Budget(1));
+  const parser = parserOf(new Budget(1));
   parser.push(latin1Bytes("*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$10\r\nabc"));
   expect(parser.next()).toBe(Parsed.more);
   parser.push(latin1Bytes("defghij\r\n*1\r\n$4\r\nPING\r\n"));

@@ -7,7 +7,6 @@ import {
   TRANSACTION_WORK_MAX,
   VALUE_BYTES_MAX,
 } from "../../../base/index.ts";
-import { COMMAND_ARGS_MAX } from "../../resp/request-parser.ts";
 import {
   type CommandSpec,
   commandByName,
@@ -96,7 +95,7 @@ test("work: parts of large values cost nothing, and as many commands as there ma
 
 test("work: ordinary transactions of the largest size are allowed", () => {
   const keys = (from: number): string =>
-    Array.from({ length: (COMMAND_ARGS_MAX - 2) / 2 }, (_, n) => `k${from + n} v`).join(" ");
+    Array.from({ length: (LEVEL_2_REQUEST_LIMITS.argumentsMax - 2) / 2 }, (_, n) => `k${from + n} v`).join(" ");
   const sets = Array.from({ length: LEVEL_2_REQUEST_LIMITS.transactionCommandsMax }, (_, n) => `set k${n} v ex 100`);
   for (const lines of [[`mset ${keys(0)}`, `mset ${keys(10_000)}`], sets]) {
     expect((exec(new OldRows(), lines) as Reply).type).toBe("array");

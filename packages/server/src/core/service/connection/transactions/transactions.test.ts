@@ -1,10 +1,5 @@
 import { expect, test } from "vitest";
-import {
-  CHANNEL_BYTES_MAX,
-  CONNECTION_OUTPUT_BYTES_MAX,
-  LEVEL_2_REQUEST_LIMITS,
-  VALUE_BYTES_MAX,
-} from "../../../base/index.ts";
+import { CONNECTION_OUTPUT_BYTES_MAX, LEVEL_2_REQUEST_LIMITS, VALUE_BYTES_MAX } from "../../../base/index.ts";
 import { errorReply, OK } from "../../../execution/commands/index.ts";
 import { CLIENTS_CHECK_MS, SCARCITY_THRESHOLD } from "../client-reaper.ts";
 import { FakeClient, type Shown } from "../testing/fake-client.ts";
@@ -231,7 +226,8 @@ test("on the cluster port a command for another node is answered MOVED when it i
 });
 
 test("a transaction is limited in size, and counts against the node's input budget until it ends", () => {
-  const { connections, client } = world();
+  const { node, connections, client } = world();
+  node.requestLimits = LEVEL_2_REQUEST_LIMITS;
   const value = new Uint8Array(VALUE_BYTES_MAX);
   client.ask("MULTI");
   expect(client.ask("SET", "k", value)).toBe("QUEUED");
@@ -292,7 +288,7 @@ test("a read-only transaction that is repeated publishes only once", () => {
 test("local commands beyond an EXEC's reply budget fail with an error, and the others run", () => {
   const { connections, client } = world();
   // 1 MiB of names.
-  const name = "c".repeat(CHANNEL_BYTES_MAX - 4);
+  const name = "c".repeat(LEVEL_2_REQUEST_LIMITS.keyBytesMax - 4);
   const listener = new FakeClient(connections);
   for (let n = 1_000; n < 2_000; n += 1) listener.ask("SUBSCRIBE", `${name}${n}`);
   client.ask("MULTI");
@@ -302,7 +298,7 @@ test("local commands beyond an EXEC's reply budget fail with an error, and the o
   client.ask("PUBLISH", "none", "x");
   client.ask("GET", "k");
   const replies = client.ask("EXEC") as Shown[];
-  const answered = Math.ceil(TRANSACTION_LOCAL_REPLY_BYTES_MAX / 1_000 / (CHANNEL_BYTES_MAX + 32));
+  const answered = Math.ceil(TRANSACTION_LOCAL_REPLY_BYTES_MAX / 1_000 / (LEVEL_2_REQUEST_LIMITS.keyBytesMax + 32));
   expect(replies.slice(1, 21).map((reply) => Array.isArray(reply))).toEqual(
     Array.from({ length: 20 }, (_, at) => at < answered),
   );
