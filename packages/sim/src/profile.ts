@@ -1,4 +1,4 @@
-import type { Paging } from "sherd/core/base";
+import { PAGING, type Paging } from "sherd/core/base";
 import { LARGE_REPLY_LIMITS, type LargeReplyLimits, ROW_WORK_BYTES } from "sherd/core/execution/admission";
 import { CLIENT_SESSION_LIMITS, type ClientSessionLimits } from "sherd/core/execution/state-machine";
 import type { EngineKind } from "./engine/index.ts";
@@ -136,7 +136,7 @@ function drawSessionLimits(random: Random): ClientSessionLimits {
 function drawTinyLimits(
   random: Random,
   calm: boolean,
-): Pick<Sizes, "sessions" | "command" | "clockCheckBytes" | "pageRowsMax" | "admission"> {
+): Pick<Sizes, "sessions" | "command" | "paging" | "clockCheckBytes" | "pageRowsMax" | "admission"> {
   return {
     sessions: {
       // An evicted session may still be in use, which is not acceptable in a run without faults.
@@ -163,6 +163,7 @@ function drawTinyLimits(
     },
     // These limits still admit the commands that the models check.
     command: { rowsMax: 16, valuesBytesMax: 24 * KIB, workBytesMax: 40 * KIB },
+    paging: { ...PAGING, editedRowBytesMax: 8 },
     clockCheckBytes: random.below(2) * 20 * KIB,
   };
 }
