@@ -51,8 +51,8 @@ const mayImport = {
   resp: ["commands"],
   statistics: ["commands"],
   pubsub: ["commands", "node", "resp"],
-  keyspace: ["admission", "commands", "state-machine", "node"],
-  dispatch: ["commands", "acl", "admission", "node", "keyspace"],
+  keyspace: ["admission", "commands", "state-machine", "cluster", "node"],
+  dispatch: ["commands", "acl", "admission", "state-machine", "cluster", "node", "keyspace"],
   "admin/settings": ["cluster", "commands", "pubsub", "statistics"],
   admin: ["commands", "acl", "cluster", "node", "pubsub", "statistics", "admin/settings"],
   "connection/requests": [

@@ -77,6 +77,9 @@ class FakeNode {
         else this.#run(request);
       },
       admission: { run: (_turn, work) => work(), replies: new ReplyMemory(), begin: () => true, end: () => {} },
+      coordinate: () => {
+        throw new Error("a single shard refuses nothing");
+      },
       costOf: () => 0,
       status: () => undefined as never,
       nowMs: 0,

@@ -49,6 +49,11 @@ export interface NodeApi {
   /** What clients may send at the cluster's format level. The limits rise when an upgrade finishes. */
   readonly requestLimits: RequestLimits;
   readonly largeRequests: LargeRequestLimits;
+  /**
+   * Like `execute`, but the coordinator runs the command, so its keys may be in any shards. A request that a shard has
+   * answered with NEEDS_COORDINATOR must be sent here. `redirect` and `stale` are ignored.
+   */
+  coordinate(request: Request): void;
   /** Admission control. The caller must be admitted before it does expensive work or executes an expensive write. */
   readonly admission: Pick<AdmissionControl, "run" | "begin" | "end" | "replies">;
   /** Estimates the bytes that a write makes each replica read or copy beyond its arguments, or 0 if it is cheap. */

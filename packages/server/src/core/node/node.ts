@@ -10,9 +10,9 @@ import {
 } from "../base/index.ts";
 import type { Env } from "../env/index.ts";
 import type { AdmissionControl } from "../execution/admission/index.ts";
-import { type Reply, SLOT_NOT_SERVED } from "../execution/commands/index.ts";
+import { errorReply, type Reply, SLOT_NOT_SERVED } from "../execution/commands/index.ts";
 import type { RaftCore } from "../raft/index.ts";
-import type { ClusterMap, ClusterSettings } from "../replication/cluster/index.ts";
+import { type ClusterMap, type ClusterSettings, coordinatorOf } from "../replication/cluster/index.ts";
 import type { LeaderHint } from "../replication/leadership/index.ts";
 import type { Published } from "../replication/messages/index.ts";
 import type { Replica, Request } from "../replication/replica/index.ts";
@@ -100,6 +100,12 @@ export class Node implements NodeApi {
     const group = map.shardOf(request.slot);
     if (group === undefined) request.complete(SLOT_NOT_SERVED);
     else requests.route(group, request, request.args);
+  }
+
+  coordinate(request: Request): void {
+    const group = coordinatorOf(this.map);
+    if (group === undefined) request.complete(errorReply("CLUSTERDOWN", "The cluster has no coordinator yet"));
+    else this.components.requests.route(group, request, request.args);
   }
 
   costOf(request: Request): number {

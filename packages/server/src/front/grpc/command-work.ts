@@ -15,6 +15,7 @@ import {
 import type { CommandOrigin } from "../../core/execution/state-machine/index.ts";
 import type { NodeApi, Request } from "../../core/node/index.ts";
 import { Dispatcher, USE_HANDLER, withAclRules } from "../../core/service/dispatch/index.ts";
+import { executeOrCoordinate } from "../../core/service/keyspace/index.ts";
 import type { Work } from "./call.ts";
 
 /** A command, as a gRPC call requests it. */
@@ -76,7 +77,7 @@ export class CommandWork {
       const sent = withAclRules(user(), spec, args) ?? { spec, args };
       const request: Request = { ...sent, slot, origin, redirect: false, stale: false, complete };
       if (isWrite) this.#dispatcher.executeWhenAdmitted(request, client);
-      else this.#node.execute(request);
+      else executeOrCoordinate(this.#node, request);
     };
     return { bytes: bytesOf(args), isWrite, isInSession: origin !== undefined, run };
   }

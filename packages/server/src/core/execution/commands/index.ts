@@ -16,6 +16,7 @@
  */
 
 export { deleteExpiredFields, prefetchExpiredFields } from "./collections/hash-field-ttl.ts";
+export { NEEDS_COORDINATOR, needsCoordinator } from "./coordination.ts";
 export { readsValues, valueKeysOf } from "./costs.ts";
 export { databaseNamed } from "./databases.ts";
 export { NUMBER_BYTES_MAX } from "./decimal.ts";

@@ -20,7 +20,8 @@ import {
  * applied. Golden files guard the format.
  *
  *   u8 version · u64 log time (ms) · u16 count · count × command
- *   command: u16 opcode · u16 slot · u64 session · [if session: u64 sequence · u64 acknowledged below] · args · [u8 database]
+ *   command: u16 opcode · u16 slot · u64 session · [u32 chain] · [if session: u64 sequence · u64 acknowledged below]
+ *            · args · [u8 database]
  *   args: u16 count · count × (u32 length · bytes)
  */
 const VERSION = 1;
@@ -31,6 +32,12 @@ const COUNT_AT = 9;
 const COMMAND_BYTES_MIN = 14;
 
 export const NO_SESSION = 0;
+
+/** A chain id is between 1 and CHAIN_MAX: see `ChainFeature`. */
+export const NO_CHAIN = 0;
+export const CHAIN_MAX: number = 2 ** 30 - 1;
+/** This bit in the upper half of the session field says that a chain id follows. It needs format level 3. */
+const HAS_CHAIN = 0x2000_0000;
 
 /** A hash slot has 14 bits. One more bit says that the command's keys may be in other slots of the shard. */
 const SLOT_BITS = 0x7fff;
@@ -83,7 +90,10 @@ export function encodeSequence(out: ByteWriter, { sequence, ackedBelow, isFromCl
  * Decodes the fields that `encodeSequence` wrote, and stores them in `origin`. Throws ShortInput if a number is out of
  * range.
  */
-export function decodeSequence(input: ByteReader, origin: Omit<CommandView, "opcode" | "slot" | "args">): void {
+export function decodeSequence(
+  input: ByteReader,
+  origin: Omit<CommandView, "opcode" | "slot" | "chain" | "args">,
+): void {
   origin.sequence = input.u64();
   const low = input.u32();
   const high = input.u32();
@@ -132,16 +142,24 @@ export class EntryEncoder {
     return this.#out.length;
   }
 
-  add(opcode: number, slot: Slot, origin: CommandOrigin | undefined, args: readonly Uint8Array[]): void {
+  add(
+    opcode: number,
+    slot: Slot,
+    origin: CommandOrigin | undefined,
+    args: readonly Uint8Array[],
+    chain: number = NO_CHAIN,
+  ): void {
     const out = this.#out;
+    const session = origin === undefined ? NO_SESSION : origin.session;
     out.u16(opcode);
     out.u16(slotField(slot));
-    if (origin === undefined) {
-      out.u64(NO_SESSION);
-    } else {
-      out.u64(origin.session);
-      if (origin.session !== NO_SESSION) encodeSequence(out, origin);
+    if (chain === NO_CHAIN) out.u64(session);
+    else {
+      out.u32(session >>> 0);
+      out.u32(Math.floor(session / 2 ** 32) | HAS_CHAIN);
+      out.u32(chain);
     }
+    if (origin !== undefined && session !== NO_SESSION) encodeSequence(out, origin);
     encodeCommandArgs(out, args);
     encodeDatabase(out, slot);
     this.#count += 1;
@@ -178,6 +196,7 @@ export interface CommandView {
   sequence: number;
   ackedBelow: number;
   isFromClient: boolean;
+  chain: number;
   args: Uint8Array[];
 }
 
@@ -201,6 +220,7 @@ export class EntryDecoder {
     sequence: 0,
     ackedBelow: 0,
     isFromClient: false,
+    chain: NO_CHAIN,
     args: [],
   };
 
@@ -250,7 +270,9 @@ export class EntryDecoder {
       if (at + COMMAND_BYTES_MIN > bytes.length) return done;
       const opcode = u16At(bytes, at);
       const field = u16At(bytes, at + 2);
-      at += (u32At(bytes, at + 4) | u32At(bytes, at + 8)) === NO_SESSION ? 12 : 28;
+      const high = u32At(bytes, at + 8);
+      at += (u32At(bytes, at + 4) | (high & ~HAS_CHAIN)) === NO_SESSION ? 12 : 28;
+      if ((high & HAS_CHAIN) !== 0) at += 4;
       const args = u16At(bytes, at);
       const first = at + 6;
       at += 2;
@@ -274,7 +296,13 @@ export class EntryDecoder {
     const command = this.command;
     command.opcode = input.u16();
     const field = input.u16();
-    command.session = input.u64();
+    const low = input.u32();
+    const high = input.u32();
+    const hasChain = (high & HAS_CHAIN) !== 0;
+    const upper = hasChain ? high - HAS_CHAIN : high;
+    command.session = upper === 0 ? low : upper * 2 ** 32 + low;
+    if (!Number.isSafeInteger(command.session)) throw new ShortInput("The session id is too large.");
+    command.chain = hasChain ? input.u32() : NO_CHAIN;
     if (command.session === NO_SESSION) {
       command.sequence = 0;
       command.ackedBelow = 0;

@@ -36,6 +36,7 @@ export {
 export { COMMAND_LIMITS, type CommandLimits } from "./command-limits.ts";
 export { assembledBytesOf, CommandSplitter, decodeAssembledCommand, decodeCommandPart } from "./command-parts.ts";
 export {
+  CHAIN_MAX,
   type CommandOrigin,
   type CommandView,
   decodeCommandArgs,
@@ -46,6 +47,7 @@ export {
   encodeCommandArgs,
   encodeDatabase,
   encodeSequence,
+  NO_CHAIN,
   NO_SESSION,
   originAt,
   slotField,

@@ -11,6 +11,7 @@ import { KeyCounts } from "./counts.ts";
 import { Databases } from "./databases.ts";
 import { type CommandView, EntryDecoder } from "./entry.ts";
 import type { CommandGuard, JobReplica, JobServices, LeaderJob, OperationHandler, ShardFeature } from "./feature.ts";
+import { ChainFeature } from "./features/chains.ts";
 import { databaseFeature } from "./features/databases.ts";
 import { expiryFeature } from "./features/expiry.ts";
 import { formatLevelFeature } from "./features/format-level.ts";
@@ -57,6 +58,7 @@ function featuresOf(state: CommandState, texts: ScriptTexts, limits: ShardLimits
   const scripts: ShardFeature = { operations: {}, save: ({ put, remove }) => texts.writeChanges(put, remove) };
   const all = [
     sessions,
+    new ChainFeature(state),
     formatLevelFeature(state, state.level),
     databaseFeature(state, state.databases),
     expiryFeature(state),

@@ -34,6 +34,7 @@ import {
   encodeDatabase,
   encodeReply,
   encodeSequence,
+  NO_CHAIN,
   NO_SESSION,
   slotField,
 } from "../../execution/state-machine/index.ts";
@@ -69,6 +70,8 @@ export interface Forward {
   readonly args: readonly Uint8Array[];
   /** Requests that the reply include the commands that scripts call, for MONITOR. */
   readonly traced?: boolean | undefined;
+  /** See `Request.chain`. */
+  readonly chain?: number | undefined;
 }
 
 /**
@@ -239,11 +242,12 @@ function writerFor(bytes: number): ByteWriter {
 
 const written = (out: ByteWriter): Uint8Array => (out === short ? smallCopy(out.view()) : out.view());
 
-/** A bit in the optional flags byte at the end of a forwarded command. */
+/** The bits of the optional flags byte at the end of a forwarded command. */
 const FORWARD_TRACED = 1;
+const FORWARD_CHAINED = 2;
 
 /** The size of all fields except the arguments. */
-const FORWARD_OVERHEAD_BYTES = 48;
+const FORWARD_OVERHEAD_BYTES = 56;
 
 export function encodeForward(forward: Forward): Uint8Array {
   const out = writerFor(forward.args.reduce((bytes, { length }) => bytes + 4 + length, FORWARD_OVERHEAD_BYTES));
@@ -259,7 +263,10 @@ export function encodeForward(forward: Forward): Uint8Array {
   encodeCommandArgs(out, forward.args);
   encodeDatabase(out, forward.slot);
   // Older versions do not read this far.
-  if (forward.traced === true) out.u8(FORWARD_TRACED);
+  const { chain = NO_CHAIN } = forward;
+  const flags = (forward.traced === true ? FORWARD_TRACED : 0) | (chain === NO_CHAIN ? 0 : FORWARD_CHAINED);
+  if (flags !== 0) out.u8(flags);
+  if (chain !== NO_CHAIN) out.u32(chain);
   return written(out);
 }
 
@@ -270,26 +277,21 @@ const copiesOf = (input: ByteReader): Uint8Array[] =>
 
 /** The decoded arguments stay valid after the frame's buffer is reused. */
 export function decodeForward(input: ByteReader): Forward {
-  const forward = decodeForwardedCommand(input);
-  return input.remaining > 0 && (input.u8() & FORWARD_TRACED) !== 0 ? { ...forward, traced: true } : forward;
-}
-
-function decodeForwardedCommand(input: ByteReader): Forward {
   const id = input.u64();
   const group = groupId(input.u32());
   const opcode = input.u16();
   const field = input.u16();
   const session = input.u64();
-  if (session === NO_SESSION) {
-    const given = input.u32();
-    const client = given === NO_CLIENT ? undefined : given;
-    const args = copiesOf(input);
-    return { id, group, opcode, slot: decodeDatabase(input, field), origin: undefined, client, args };
-  }
-  const origin = { session, sequence: 0, ackedBelow: 0, isFromClient: false };
-  decodeSequence(input, origin);
+  const origin = session === NO_SESSION ? undefined : { session, sequence: 0, ackedBelow: 0, isFromClient: false };
+  if (origin !== undefined) decodeSequence(input, origin);
+  const given = origin === undefined ? input.u32() : NO_CLIENT;
+  const client = given === NO_CLIENT ? undefined : given;
   const args = copiesOf(input);
-  return { id, group, opcode, slot: decodeDatabase(input, field), origin, args };
+  const slot = decodeDatabase(input, field);
+  const flags = input.remaining > 0 ? input.u8() : 0;
+  const traced = (flags & FORWARD_TRACED) === 0 ? undefined : true;
+  const chain = (flags & FORWARD_CHAINED) === 0 ? undefined : input.u32();
+  return { id, group, opcode, slot, origin, client, args, traced, chain };
 }
 
 export function encodeForwardReply(message: ForwardReply): Uint8Array {

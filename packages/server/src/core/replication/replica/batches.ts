@@ -1,4 +1,4 @@
-import { ENTRY_COST_MAX, type Index, type Level, type Term } from "../../base/index.ts";
+import { ENTRY_COST_MAX, type Index, LEVEL_3, type Level, type Term } from "../../base/index.ts";
 import type { Env } from "../../env/index.ts";
 import { growthOf, type Reply } from "../../execution/commands/index.ts";
 import { EntryDecoder, EntryEncoder, originAt, type ReplySink } from "../../execution/state-machine/index.ts";
@@ -160,7 +160,8 @@ export class BatchBuilder {
     const cost = this.#estimateCost(request, args, level);
     if (this.#cost + cost > this.#costMax && this.#requests.length > 0) this.#seal(logTimeOf(clocks));
     this.#cost += cost;
-    this.#encoder.add(request.spec.opcode, request.slot, originAt(level, request.origin), args);
+    const chain = level >= LEVEL_3 ? request.chain : undefined;
+    this.#encoder.add(request.spec.opcode, request.slot, originAt(level, request.origin), args, chain);
     if (this.#requests.length === 0) this.#arrivedMs = clocks.monotonicMs();
     this.#requests.push(request);
     this.#growth += growthOf(request.spec, args, level);

@@ -87,7 +87,7 @@ export class LargeWrites {
       return new Batch(encoder.finish(logTimeMs), [], totals, write);
     }
     this.#removeFirst(1);
-    encoder.add(Opcode.runStaged, request.slot, originAt(LEVEL_3, request.origin), [splitter.id]);
+    encoder.add(Opcode.runStaged, request.slot, originAt(LEVEL_3, request.origin), [splitter.id], request.chain);
     const arrivedMs = nowMs + this.#limits.extraMs;
     return new Batch(encoder.finish(logTimeMs), [request], { ...totals, cost: ENTRY_COST_MAX, arrivedMs }, write);
   }

@@ -32,6 +32,11 @@ export interface Request {
   readonly client?: number | string | undefined;
   /** The session that deduplicates retries of a forwarded write, or of a write that its client has numbered. */
   readonly origin?: CommandOrigin | undefined;
+  /**
+   * Links the writes of one connection: after a shard has refused one of them, it refuses the later ones too (see
+   * `ChainFeature`). It is undefined or NO_CHAIN for a request without an order.
+   */
+  readonly chain?: number | undefined;
   /** A MONITOR on the client's node wants the commands that its scripts call: see `withScriptCalls`. */
   readonly traced?: boolean;
   /** Called exactly once, possibly inside the call that submits the request. */

@@ -115,6 +115,7 @@ export class ForwardedRequest implements Request {
   readonly redirect = false;
   readonly stale = false;
   readonly origin?: CommandOrigin;
+  readonly chain: number | undefined;
   readonly group: GroupId;
   /**
    * The error with which a leader rejects the command, if any. A node that does not lead returns the command instead.
@@ -136,6 +137,7 @@ export class ForwardedRequest implements Request {
     this.slot = forward.slot;
     // The meta group has no sessions.
     if (forward.origin !== undefined && forward.group !== META_GROUP) this.origin = forward.origin;
+    this.chain = forward.chain;
     this.group = forward.group;
     this.#id = forward.id;
     this.#client = forward.client;

@@ -282,8 +282,8 @@ export class ForwardOut {
     stream.activeMs = write.sentMs;
     const origin: CommandOrigin = { session: stream.session, sequence: write.sequence, ackedBelow };
     const { opcode } = write.request.spec;
-    const { slot, traced } = write.request;
-    this.#deliver(target, { id, group: stream.group, opcode, slot, origin, args: write.args, traced });
+    const { slot, traced, chain } = write.request;
+    this.#deliver(target, { id, group: stream.group, opcode, slot, origin, args: write.args, traced, chain });
   }
 
   #ackedBelow(stream: Stream): number {

@@ -95,7 +95,17 @@ export class ForwardReads {
     const origin =
       read.request.origin && originAt(this.#dependencies.upgrade.levelOf(target) ?? LEVEL_1, read.request.origin);
     const of = typeof client === "number" ? client : undefined;
-    this.#deliver(target, { id, group, opcode: spec.opcode, slot, origin, client: of, args, traced });
+    this.#deliver(target, {
+      id,
+      group,
+      opcode: spec.opcode,
+      slot,
+      origin,
+      client: of,
+      args,
+      traced,
+      chain: read.request.chain,
+    });
   }
 
   /** Returns false if the reply is not for a read in flight. */

@@ -17,7 +17,7 @@ import {
 import { Parsed, type RequestParser } from "../../execution/resp/index.ts";
 import type { CommandOrigin } from "../../execution/state-machine/index.ts";
 import type { NodeApi } from "../../node/index.ts";
-import { type Dispatcher, USE_HANDLER, withAclRules } from "../dispatch/index.ts";
+import { type Dispatcher, scriptIdOf, USE_HANDLER, withAclRules } from "../dispatch/index.ts";
 import type { LocalCommands } from "./handlers/index.ts";
 import {
   concernsKeys,
@@ -29,13 +29,8 @@ import {
   requestRefusalOf,
   unknownCommandError,
 } from "./refusals/index.ts";
-import {
-  DeferredReply,
-  InFlightRequest,
-  type ReplyQueue,
-  RewrittenRequest,
-  type ShardOrder,
-} from "./requests/index.ts";
+import type { RequestSender } from "./request-sender.ts";
+import { COORDINATOR, DeferredReply, InFlightRequest, type ReplyQueue, RewrittenRequest } from "./requests/index.ts";
 import { NOT_ONCE, originOf, shardSessionCommand } from "./sessions.ts";
 import { type Client, isExpensive, type SharedState } from "./state/index.ts";
 import { ExecRequest, Transactions, WatchRequest } from "./transactions/index.ts";
@@ -80,7 +75,7 @@ export class CommandIntake {
   readonly #dispatcher: Dispatcher;
   readonly #parser: RequestParser;
   readonly #replies: ReplyQueue;
-  readonly #order: ShardOrder;
+  readonly #sender: RequestSender;
   readonly #shardOf: ShardOf | undefined;
   /** The oldest command that has not started. */
   #held: InFlightRequest | HeldLocal | undefined;
@@ -93,7 +88,12 @@ export class CommandIntake {
   /** Undefined until the first MULTI or WATCH. */
   #transactions: Transactions | undefined;
 
-  constructor(client: Client & ScheduledWork, shared: SharedState, localCommands: LocalCommands) {
+  constructor(
+    client: Client & ScheduledWork,
+    shared: SharedState,
+    localCommands: LocalCommands,
+    sender: RequestSender,
+  ) {
     this.#client = client;
     this.#shared = shared;
     this.#localCommands = localCommands;
@@ -101,7 +101,7 @@ export class CommandIntake {
     this.#dispatcher = shared.dispatcher;
     this.#parser = client.parser;
     this.#replies = client.replies;
-    this.#order = client.order;
+    this.#sender = sender;
     this.#shardOf = shared.dispatcher.shardLookupFor(client);
   }
 
@@ -112,7 +112,7 @@ export class CommandIntake {
 
   /** Whether another command may start, given the limits on commands in flight and on unread replies. */
   get mayStart(): boolean {
-    if (this.#deferred !== undefined || this.#isSelecting()) return false;
+    if (this.#deferred !== undefined || this.#isSelecting() || this.#sender.hasRefused) return false;
     const { isBackedUp, readsToRepeat, length } = this.#replies;
     if (isBackedUp || readsToRepeat > 0 || length >= CONNECTION_INFLIGHT_MAX) return false;
     const left = CONNECTIONS_INFLIGHT_MAX - this.#shared.requestsInFlight;
@@ -129,29 +129,9 @@ export class CommandIntake {
     return this.#held === undefined ? this.#parseNext() : this.#retry();
   }
 
-  /**
-   * Repeats the reads whose replies were dropped as outdated or too large to buffer. A repeated read returns the
-   * shard's current data, possibly much later, so it is checked against the current ACL rules.
-   */
-  repeatReads(): void {
-    this.#replies.repeatReads((request) => {
-      this.#shared.requestsInFlight += 1;
-      const refusal = requestRefusalOf(request, this.#client, this.#shared);
-      if (refusal === undefined) return this.#node.execute(request);
-      request.complete(refusal);
-      this.#node.requestIteration();
-    });
-  }
-
   /** Discards the held command. */
   dropHeld(): void {
     this.#held = undefined;
-  }
-
-  /** Must be called when a request has completed. */
-  onCompleted(request: InFlightRequest): void {
-    this.#order.completed(request);
-    this.#dispatcher.release(request);
   }
 
   /** The client has disconnected. Commands in flight still execute, and their replies are discarded. */
@@ -272,6 +252,8 @@ export class CommandIntake {
         ? new InFlightRequest(client, spec, args, route, group, isWrite(spec), arrivedUs)
         : new RewrittenRequest(client, spec, script, route, group, arrivedUs, client.user);
     if (request.write) request.origin = origin;
+    request.script = scriptIdOf(spec, args);
+    if (this.#dispatcher.scripts.skipsShard(request.script)) request.group = COORDINATOR;
     return this.#start(request);
   }
 
@@ -323,17 +305,7 @@ export class CommandIntake {
   }
 
   #start(request: InFlightRequest): boolean {
-    if (this.#shared.pause.holds(request.write) || !this.#order.mayStart(request)) return this.#hold(request);
-    if (request.write && !this.#dispatcher.admitWrite(request, this.#client)) return this.#hold(request);
-    this.#order.started(request);
-    this.#shared.requestsInFlight += 1;
-    this.#replies.enqueue(request);
-    if (request.mayRunScripts) {
-      request.traced = this.#shared.monitors.size > 0;
-      this.#replies.holdMessagesAfter(request);
-    }
-    this.#node.execute(request);
-    return true;
+    return this.#sender.start(request) || this.#hold(request);
   }
 
   /** Starts a local command. It may change how replies are encoded, so all earlier replies must be written first. */

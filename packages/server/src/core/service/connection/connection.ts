@@ -3,6 +3,7 @@ import { NIL, type Reply } from "../../execution/commands/index.ts";
 import type { PushedMessage } from "../pubsub/index.ts";
 import { CommandIntake } from "./command-intake.ts";
 import type { LocalCommands } from "./handlers/index.ts";
+import { RequestSender } from "./request-sender.ts";
 import type { ClientSocket, InFlightRequest } from "./requests/index.ts";
 import { CONNECTION_OUTPUT_BYTES_PAUSE } from "./requests/index.ts";
 import { Client, COMMANDS_PER_CLOCK_CHECK, type SharedState } from "./state/index.ts";
@@ -18,6 +19,7 @@ export const DRAIN_IDLE_MS = 200;
 export class Connection extends Client implements ScheduledWork {
   readonly #shared: SharedState;
   readonly #intake: CommandIntake;
+  readonly #sender: RequestSender;
   #running = false;
   /** The connection is scheduled to run at the end of this event-loop iteration. */
   #scheduled = false;
@@ -36,7 +38,8 @@ export class Connection extends Client implements ScheduledWork {
   constructor(id: number, socket: ClientSocket, redirect: boolean, shared: SharedState, localCommands: LocalCommands) {
     super(id, socket, redirect, shared, shared.access, shared.serverInfo.wallMs(), shared.nowMs);
     this.#shared = shared;
-    this.#intake = new CommandIntake(this, shared, localCommands);
+    this.#sender = new RequestSender(this, shared);
+    this.#intake = new CommandIntake(this, shared, localCommands, this.#sender);
   }
 
   /** Sends a pub/sub message, but never before the reply to the command that published it. */
@@ -45,16 +48,14 @@ export class Connection extends Client implements ScheduledWork {
     if (this.#running) return this.replies.pushOwn(message);
     if (!this.replies.push(message)) return;
     if (this.replies.out.length > CONNECTION_OUTPUT_BYTES_PAUSE) this.#flush();
-    this.#schedule();
-    this.#shared.node.requestIteration();
+    this.#scheduleIteration();
   }
 
   override revokeAccess(): void {
     this.user = undefined;
     this.#intake.dropHeld();
     this.finish();
-    this.#schedule();
-    this.#shared.node.requestIteration();
+    this.#scheduleIteration();
   }
 
   override get busy(): boolean {
@@ -63,8 +64,7 @@ export class Connection extends Client implements ScheduledWork {
 
   override sendUnsolicited(reply: Reply): void {
     this.replies.out.reply(reply);
-    this.#schedule();
-    this.#shared.node.requestIteration();
+    this.#scheduleIteration();
   }
 
   override kill(): void {
@@ -123,6 +123,7 @@ export class Connection extends Client implements ScheduledWork {
   onClose(): void {
     if (this.closed) return;
     this.closed = true;
+    this.#sender.close();
     this.#intake.close();
     this.replies.streamed.clear();
     if (this.subscriber !== undefined) this.#shared.pubsub.end(this.subscriber);
@@ -156,6 +157,7 @@ export class Connection extends Client implements ScheduledWork {
 
   override onIterationEnd(): void {
     this.#scheduled = false;
+    this.#sender.resendRefused();
     this.#run();
   }
 
@@ -166,7 +168,8 @@ export class Connection extends Client implements ScheduledWork {
     this.#shared.timer.completed(request);
     if (request.traced)
       this.#shared.monitors.showScriptCalls(this, request.reply as Reply, this.#shared.serverInfo.wallMs());
-    this.#intake.onCompleted(request);
+    this.#sender.onCompleted(request);
+    if (this.#sender.hasRefused) this.#scheduleIteration();
     if (this.closed) return;
     if (!this.replies.complete(request)) {
       // The reply waits for an earlier one, but the held command may have been waiting only for this request.
@@ -178,6 +181,11 @@ export class Connection extends Client implements ScheduledWork {
     // iteration.
     if (this.replies.out.length > CONNECTION_OUTPUT_BYTES_PAUSE) this.#flush();
     this.#schedule();
+  }
+
+  override onRefused(request: InFlightRequest): void {
+    this.#sender.onRefused(request);
+    this.#scheduleIteration();
   }
 
   override onRetried(request: InFlightRequest): void {
@@ -213,8 +221,7 @@ export class Connection extends Client implements ScheduledWork {
       this.replies.endCommand();
       if (this.replies.out.length > CONNECTION_OUTPUT_BYTES_PAUSE) this.#flush();
       if (taken % COMMANDS_PER_CLOCK_CHECK === 0 && this.#shared.timeSlice.isOver) {
-        this.#schedule();
-        this.#shared.node.requestIteration();
+        this.#scheduleIteration();
         break;
       }
     }
@@ -222,7 +229,7 @@ export class Connection extends Client implements ScheduledWork {
     this.#waiting = more || this.#intake.hasHeldCommand;
     this.#flush();
     if (this.replies.readsToRepeat > 0 && !this.replies.isBackedUp) {
-      this.#intake.repeatReads();
+      this.#sender.repeatReads();
       // Reads that the user's ACL rules no longer allow have just been rejected.
       this.#flush();
     }
@@ -279,6 +286,12 @@ export class Connection extends Client implements ScheduledWork {
     this.#shared.schedule(this);
   }
 
+  /** Like `#schedule`, for callers that may run outside an iteration or at its end. */
+  #scheduleIteration(): void {
+    this.#schedule();
+    this.#shared.node.requestIteration();
+  }
+
   /** A large reply continues in the next event-loop iteration, or when the socket has drained. */
   #flush(): void {
     const { replies } = this;
@@ -287,7 +300,6 @@ export class Connection extends Client implements ScheduledWork {
     if (!wasStreaming) return;
     this.activeMs = this.#shared.nowMs;
     if (!replies.streamed.isEmpty && !replies.streamed.maySend) return;
-    this.#schedule();
-    this.#shared.node.requestIteration();
+    this.#scheduleIteration();
   }
 }

@@ -1,17 +1,22 @@
-import { inDatabase, LEVEL_NEWEST, type Slot } from "../../base/index.ts";
+import { type GroupId, inDatabase, LEVEL_NEWEST, type Slot, u32At } from "../../base/index.ts";
 import type { ScheduledWork } from "../../execution/admission/index.ts";
 import {
   type CommandSpec,
   isCrossSlotError,
   isDivisible,
+  keysOf,
   type NodeHandlers,
   type Reply,
   type ShardOf,
+  slotOfKey,
   validateCommand,
 } from "../../execution/commands/index.ts";
+import { CHAIN_MAX, NO_CHAIN } from "../../execution/state-machine/index.ts";
 import type { NodeApi, Request } from "../../node/index.ts";
-import { type KeyspaceClient, keyspaceHandlers } from "../keyspace/index.ts";
+import { coordinatorOf } from "../../replication/cluster/index.ts";
+import { executeOrCoordinate, type KeyspaceClient, keyspaceHandlers } from "../keyspace/index.ts";
 import { scatterGatherHandlers } from "./scatter-gather.ts";
+import { ScriptRoutes } from "./script-routes.ts";
 
 /**
  * The result of `route` for a command that needs several requests, such as a multi-shard or blocking command. The
@@ -25,16 +30,24 @@ export interface CostedRequest extends Request {
   cost: number;
 }
 
+/** Scripts may use any key, and so may the internal commands on the whole keyspace. */
+const mayUseAnyKey = ({ hasUndeclaredKeys, family }: CommandSpec): boolean =>
+  hasUndeclaredKeys === true || family === "internal";
+
 /** Makes the decisions between a parsed command and `NodeApi.execute` that do not depend on the protocol. */
 export class Dispatcher {
   /** Handlers by command name, for multi-shard commands, blocking commands and commands on the whole keyspace. */
   readonly handlers: NodeHandlers<KeyspaceClient>;
+  readonly scripts: ScriptRoutes = new ScriptRoutes();
   readonly #node: NodeApi;
   readonly #shardOf: ShardOf;
+  readonly #randomBytes: (count: number) => Uint8Array;
+  #lastChain: number = NO_CHAIN;
 
   /** `uptimeMs` is a monotonic clock. */
   constructor(node: NodeApi, uptimeMs: () => number, randomBytes: (count: number) => Uint8Array) {
     this.#node = node;
+    this.#randomBytes = randomBytes;
     this.#shardOf = (slot) => node.shardOf(slot);
     this.handlers = { ...scatterGatherHandlers(node), ...keyspaceHandlers(node, uptimeMs, randomBytes) };
   }
@@ -74,6 +87,30 @@ export class Dispatcher {
     return typeof slot === "number" && database !== 0 ? inDatabase(database, slot) : slot;
   }
 
+  /** Whether a script that is sent to one shard may end up using the keys of others. */
+  get mayScriptsLeaveShard(): boolean {
+    const { map } = this.#node;
+    return map.shards.length > 1 && coordinatorOf(map) !== undefined;
+  }
+
+  /** Returns the shards that the coordinator may use for a request. */
+  shardsUsedBy({ spec, args }: Request): Iterable<GroupId> {
+    for (const command of spec.commandsIn?.(args) ?? [{ spec }]) {
+      if (mayUseAnyKey(command.spec)) return this.#node.map.shards.map(({ group }) => group);
+    }
+    return new Set(keysOf(spec, args).flatMap((key) => this.#node.shardOf(slotOfKey(key)) ?? []));
+  }
+
+  /**
+   * Returns a new value for `Request.chain`. A node counts up from a random start, so it rarely meets a chain that
+   * another node has broken. If it does, a write merely takes the detour through the coordinator.
+   */
+  nextChain(): number {
+    if (this.#lastChain === NO_CHAIN) this.#lastChain = u32At(this.#randomBytes(4), 0);
+    this.#lastChain = (this.#lastChain % CHAIN_MAX) + 1;
+    return this.#lastChain;
+  }
+
   /**
    * Asks admission control whether a write may start. If so, the caller must execute the write, and call `release` when
    * it completes. If not, `waiter.runTimeSlice` is called when the caller should ask again.
@@ -101,7 +138,7 @@ export class Dispatcher {
     const waiter: ScheduledWork = {
       client,
       runTimeSlice: () => {
-        if (this.admitWrite(request, waiter)) this.#node.execute(request);
+        if (this.admitWrite(request, waiter)) executeOrCoordinate(this.#node, request);
         return true;
       },
     };

@@ -12,3 +12,4 @@
  */
 export { type ShardCommand, withAclRules } from "./acl-rules.ts";
 export { type CostedRequest, Dispatcher, USE_HANDLER } from "./dispatcher.ts";
+export { NO_SCRIPT, scriptIdOf } from "./script-routes.ts";

@@ -11,6 +11,7 @@ import {
 } from "../../execution/commands/index.ts";
 import { decodeKeyOffer, encodeKeyWait, KEY_WAIT, type KeyOffer } from "../../execution/state-machine/index.ts";
 import type { NodeApi } from "../../node/index.ts";
+import { executeOrCoordinate } from "./execute.ts";
 import { type KeyspaceClient, sendToShard } from "./shards.ts";
 
 /** The minimum interval between requests to be notified, if the leader answers immediately without a ready key. */
@@ -94,7 +95,8 @@ class BlockedClient {
       this.#isInFlight = false;
       if (!this.#isOver) done(reply);
     };
-    this.#all.node.execute({ spec, args, slot: inDatabase(database, this.#slot), redirect, stale, complete });
+    const slot = inDatabase(database, this.#slot);
+    executeOrCoordinate(this.#all.node, { spec, args, slot, redirect, stale, complete });
   }
 
   /** Passes on a notification that this client will not use, so that the next blocked client is woken immediately. */

@@ -12,13 +12,15 @@ import {
 import { FLUSH, SWAP } from "../../execution/state-machine/index.ts";
 import type { NodeApi } from "../../node/index.ts";
 import { failureOf } from "./failure.ts";
-import { type KeyspaceClient, sendToShards, shardsOf, slotsFor } from "./shards.ts";
+import type { ShardOperations } from "./shard-operations.ts";
+import { type KeyspaceClient, shardsOf, slotsFor } from "./shards.ts";
 
 /** Handles FLUSHALL if `isWhole` is true, and FLUSHDB otherwise. */
 export function flush(
   [mode, ...rest]: readonly Uint8Array[],
   client: KeyspaceClient,
   node: NodeApi,
+  operations: ShardOperations,
   isWhole: boolean,
 ): Reply | AsyncReply {
   if (rest.length > 0 || (mode !== undefined && !["async", "sync"].includes(word(mode)))) return SYNTAX_ERROR;
@@ -28,7 +30,7 @@ export function flush(
   const shards = shardsOf(slotsFor(client, node));
   // The any-slots flag tells the shard to flush only one database.
   if (!isWhole) for (const [group, slot] of shards) shards.set(group, inAnySlots(slot));
-  sendToShards(client, node, FLUSH, [], shards, (replies) => {
+  operations.send(client, FLUSH, [], shards, (replies) => {
     later.complete(
       failureOf(FLUSH, replies, "some shards are empty", "Send the command again to flush all shards.") ?? OK,
     );
@@ -46,14 +48,19 @@ function oneOf(arg: Uint8Array | undefined, place: "first" | "second"): number |
 }
 
 /** Handles SWAPDB. No row moves: each shard swaps two entries of its database mapping. */
-export function swap(args: readonly Uint8Array[], client: KeyspaceClient, node: NodeApi): Reply | AsyncReply {
+export function swap(
+  args: readonly Uint8Array[],
+  client: KeyspaceClient,
+  node: NodeApi,
+  operations: ShardOperations,
+): Reply | AsyncReply {
   if (client.redirect) return NOT_ON_CLUSTER_PORT;
   const [one, other] = [oneOf(args[0], "first"), oneOf(args[1], "second")];
   if (typeof one !== "number") return one;
   if (typeof other !== "number") return other;
   if (one === other) return OK;
   const later = new AsyncReply();
-  sendToShards(client, node, SWAP, [Uint8Array.of(one, other)], shardsOf(slotsFor(client, node)), (replies) => {
+  operations.send(client, SWAP, [Uint8Array.of(one, other)], shardsOf(slotsFor(client, node)), (replies) => {
     const advice = "Sending the command again would undo the swap on those shards.";
     later.complete(failureOf(SWAP, replies, "some shards have swapped their keys", advice) ?? OK);
   });

@@ -17,6 +17,7 @@ import { flush, swap } from "./flush-and-swap.ts";
 import { KeysCommand, keysInSlot } from "./keys.ts";
 import { scan } from "./scan.ts";
 import { scriptHandlers } from "./scripts.ts";
+import { ShardOperations } from "./shard-operations.ts";
 import { errorAmong, type KeyspaceClient, sendToShard, sendToShards, shardsOf, slotsToRead } from "./shards.ts";
 
 /** RANDOMKEY returns nil after this many shards have turned out to hold only expired keys. */
@@ -105,17 +106,18 @@ export function keyspaceHandlers(
   randomBytes: RandomBytes,
 ): NodeHandlers<KeyspaceClient> {
   const keys = new KeysCommand(node, uptimeMs);
+  const operations = new ShardOperations(node);
   return {
     ...blockingHandlers(node),
     "cluster|countkeysinslot": (args, client) => countInSlot(args, client, node),
     "cluster|getkeysinslot": (args, client) => keysInSlot(args, client, node),
     dbsize: (_, client) => size(client, node),
-    flushall: (args, client) => flush(args, client, node, true),
-    flushdb: (args, client) => flush(args, client, node, false),
+    flushall: (args, client) => flush(args, client, node, operations, true),
+    flushdb: (args, client) => flush(args, client, node, operations, false),
     keys: (args, client) => keys.run(args, client),
     randomkey: (_, client) => randomKey(client, node, randomBytes),
     ...scriptHandlers(node),
-    swapdb: (args, client) => swap(args, client, node),
+    swapdb: (args, client) => swap(args, client, node, operations),
     scan: (args, client) => scan(args, client, node, uptimeMs),
   };
 }

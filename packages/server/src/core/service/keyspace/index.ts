@@ -13,6 +13,8 @@
  * It does not: read rows or check expiry (the replica does).
  */
 
+export { isAtomicFor, recordCoordinatedWrite } from "./coordination.ts";
+export { executeOrCoordinate } from "./execute.ts";
 export { failureOf } from "./failure.ts";
 export { keyspaceHandlers } from "./handlers.ts";
-export { type KeyspaceClient, sendToShard, sendToShards, shardsOf, slotsFor } from "./shards.ts";
+export { type KeyScope, type KeyspaceClient, sendToShard, sendToShards, shardsOf, slotsFor } from "./shards.ts";

@@ -2,6 +2,7 @@ import { type GroupId, inDatabase, type Slot } from "../../base/index.ts";
 import type { CommandSpec, ErrorReply, Reply } from "../../execution/commands/index.ts";
 import { SHARD_KEYS } from "../../execution/state-machine/index.ts";
 import type { NodeApi } from "../../node/index.ts";
+import { executeOrCoordinate } from "./execute.ts";
 
 /** A range of consecutive slots that one shard owns. */
 export interface ShardSlots {
@@ -22,6 +23,8 @@ export interface KeyspaceClient extends KeyScope {
   readonly stale: boolean;
   /** The default is 0. */
   readonly database?: number;
+  /** Overrides the cluster's setting for this client: see `isAtomicFor`. */
+  readonly atomicMultiKeyCommands?: boolean | undefined;
   /** Records that the client wrote to this shard, so that WAIT includes it. */
   wrote?(group: GroupId): void;
 }
@@ -88,7 +91,7 @@ export function sendToShard(
   complete: (reply: Reply) => void,
 ): void {
   // Never redirect: this request is part of a command that the client sent to the right node.
-  node.execute({ spec, args, slot: inDatabase(database, slot), redirect: false, stale, complete });
+  executeOrCoordinate(node, { spec, args, slot: inDatabase(database, slot), redirect: false, stale, complete });
 }
 
 /** Sends a request to all these shards concurrently, and calls `done` when all have replied. */

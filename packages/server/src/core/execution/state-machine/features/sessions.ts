@@ -1,6 +1,6 @@
 import { assert, LEVEL_3, utf8 } from "../../../base/index.ts";
 import { LARGE_REPLY_LIMITS, type LargeReplyLimits } from "../../admission/index.ts";
-import { errorReply, integer, OK, type Reply, replyBytes } from "../../commands/index.ts";
+import { errorReply, integer, needsCoordinator, OK, type Reply, replyBytes } from "../../commands/index.ts";
 import { PLACES } from "../applied.ts";
 import {
   CLIENT_SESSION_LIMITS,
@@ -110,6 +110,8 @@ export class SessionFeature implements ShardFeature<Operation>, CommandGuard {
   after(command: CommandView, reply: Reply): void {
     const { session, sequence, slot } = command;
     if (session === NO_SESSION) return;
+    // The coordinator runs a refused command under the same sequence number, so the refusal must not take it.
+    if (needsCoordinator(reply) && this.#isOfClient(command)) return;
     const stored = this.keepIfLarge(session, sequence, reply);
     if (this.#isOfClient(command)) this.#ofClients.store(session, sequence, stored);
     else this.#ofNodes.store(session, sequence, slot, stored);

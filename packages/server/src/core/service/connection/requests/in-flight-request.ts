@@ -1,9 +1,15 @@
-import { assert, type GroupId, type Slot } from "../../../base/index.ts";
+import { assert, type GroupId, META_GROUP, type Slot } from "../../../base/index.ts";
 import type { User } from "../../../execution/acl/index.ts";
-import { type CommandSpec, type Reply, replyBytes } from "../../../execution/commands/index.ts";
-import type { CommandOrigin } from "../../../execution/state-machine/index.ts";
-import type { CostedRequest } from "../../dispatch/index.ts";
+import { type CommandSpec, needsCoordinator, type Reply, replyBytes } from "../../../execution/commands/index.ts";
+import { type CommandOrigin, NO_CHAIN } from "../../../execution/state-machine/index.ts";
+import { type CostedRequest, NO_SCRIPT } from "../../dispatch/index.ts";
 import { type CommandStatistics, recordReply, type Sender, type TimedRequest } from "../../statistics/index.ts";
+
+/**
+ * The `group` of a request that goes to the coordinator, which may not have a group yet. No command of a client goes to
+ * the meta group, so that id is free.
+ */
+export const COORDINATOR: GroupId = META_GROUP;
 
 /** An entry in a connection's reply queue, which is a linked list. */
 export class ReplyEntry {
@@ -26,6 +32,8 @@ export interface RequestOwner extends Sender {
   /** Any replica may serve the client's reads. */
   readonly stale: boolean;
   onCompleted(request: InFlightRequest): void;
+  /** The shard has refused the request without effect, so it has to be sent to the coordinator. */
+  onRefused(request: InFlightRequest): void;
   /** The node is retrying this read. */
   onRetried(request: InFlightRequest): void;
   /** No buffer had room for this read's reply, which is `bytes` long. */
@@ -39,8 +47,17 @@ export class InFlightRequest extends ReplyEntry implements CostedRequest, TimedR
   readonly slot: Slot;
   readonly redirect: boolean;
   readonly stale: boolean;
-  readonly group: GroupId;
+  /** The shard of `slot`, or COORDINATOR. */
+  group: GroupId;
   readonly write: boolean;
+  /** See `Request.chain`. */
+  chain: number = NO_CHAIN;
+  /** The result of `scriptIdOf` for a script, or for the first script of a transaction. */
+  script: number = NO_SCRIPT;
+  /** While this request is in flight, the connection sends nothing to another shard: see `ShardOrder`. */
+  isExclusive = false;
+  /** The shard has refused the request, and it has not been sent to the coordinator yet. */
+  isRefused = false;
   /** The session and sequence number of a write that the client may safely resend. */
   origin: CommandOrigin | undefined = undefined;
   /** The arrival time, on the clock of `CommandTimer`. */
@@ -141,6 +158,7 @@ export class InFlightRequest extends ReplyEntry implements CostedRequest, TimedR
 
   complete(reply: Reply): void {
     assert(this.reply === undefined, "a request is completed once");
+    if (needsCoordinator(reply) && this.group !== COORDINATOR) return this.owner.onRefused(this);
     this.reply = reply;
     this.owner.onCompleted(this);
   }

@@ -5,7 +5,7 @@ import { ReplyWriter } from "../../../execution/resp/index.ts";
 import type { PushedMessage } from "../../pubsub/index.ts";
 import type { ClientSocket } from "./client-socket.ts";
 import { DeferredReply } from "./deferred-reply.ts";
-import { InFlightRequest, ReplyEntry } from "./in-flight-request.ts";
+import { COORDINATOR, InFlightRequest, ReplyEntry } from "./in-flight-request.ts";
 import type { ShardOrder } from "./shard-order.ts";
 import { StreamedReplies } from "./streamed-replies.ts";
 
@@ -67,6 +67,11 @@ export class ReplyQueue {
   /** The size of the large replies that are being sent or that wait for earlier ones. */
   get largeBytes(): number {
     return this.streamed.bytes + this.#largeWaitingBytes;
+  }
+
+  /** The oldest entry. The others follow by `next`. */
+  get first(): ReplyEntry | undefined {
+    return this.#first;
   }
 
   /** Whether CLIENT REPLY OFF is in effect. */
@@ -194,7 +199,7 @@ export class ReplyQueue {
   overtake(request: InFlightRequest): void {
     for (let entry = request.next; entry !== undefined; entry = entry.next) {
       if (!(entry instanceof InFlightRequest) || entry.group !== request.group || entry.overtaken) continue;
-      if (entry.reply?.type === "error") continue;
+      if (entry.reply?.type === "error" || entry.isRefused) continue;
       assert(!entry.write, "a write waits for the reads before it");
       entry.overtaken = true;
       // A read whose reply was dropped for its size has been counted already.
@@ -206,11 +211,23 @@ export class ReplyQueue {
     }
   }
 
-  /** Repeats the dropped reads at the head of the queue, as many as the output buffer can hold. */
+  /** A read has been refused. It will run on the coordinator, and the later reads of its shard must follow it. */
+  refuse(request: InFlightRequest): void {
+    if (!request.overtaken) return this.overtake(request);
+    request.overtaken = false;
+    this.readsToRepeat -= 1;
+  }
+
+  /**
+   * Repeats the dropped reads at the head of the queue, as many as the output buffer can hold. Reads for shards and
+   * reads for the coordinator could overtake each other, so only one of the two kinds is repeated at a time.
+   */
   repeatReads(execute: (request: InFlightRequest) => void): void {
     let bytes = 0;
     let entry = this.#first;
+    const isCoordinated = entry instanceof InFlightRequest && entry.group === COORDINATOR;
     while (entry instanceof InFlightRequest && entry.droppedBytes !== undefined) {
+      if ((entry.group === COORDINATOR) !== isCoordinated) return;
       bytes += entry.droppedBytes;
       if (bytes > CONNECTION_OUTPUT_BYTES_MAX && entry !== this.#first) return;
       const { next } = entry;

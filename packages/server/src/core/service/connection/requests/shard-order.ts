@@ -1,34 +1,61 @@
 import type { GroupId } from "../../../base/index.ts";
 import type { Reply } from "../../../execution/commands/index.ts";
-import type { InFlightRequest } from "./in-flight-request.ts";
+import { COORDINATOR, type InFlightRequest } from "./in-flight-request.ts";
 import { ReadWindow } from "./read-window.ts";
 
 /**
  * Counts one client's requests in flight to each shard, so that they take effect in the order in which they were sent.
  * Several reads or several writes may be in flight together, but never reads and writes.
+ *
+ * The coordinator counts as one more shard, but its requests may use any key. A request to it therefore waits for all
+ * shards, and all shards wait for it. All other shards also wait for a script that may still be refused and sent there.
  */
 export class ShardOrder {
   /** The numbers of requests in flight, indexed by shard. */
   readonly #reads: number[] = [];
   readonly #writes: number[] = [];
+  #total = 0;
+  /** The number of exclusive requests in flight, and their shard. */
+  #exclusive = 0;
+  #exclusiveGroup: GroupId = COORDINATOR;
   readonly #readWindow: ReadWindow = new ReadWindow();
 
-  mayStart({ group, write }: InFlightRequest): boolean {
-    if (write) return (this.#reads[group] ?? 0) === 0;
-    return (this.#writes[group] ?? 0) === 0 && this.#readWindow.mayStart;
+  /** With `isOrdered`, every request waits for those in flight to other shards. */
+  mayStart({ group, write }: InFlightRequest, isOrdered: boolean): boolean {
+    const reads = this.#reads[group] ?? 0;
+    const writes = this.#writes[group] ?? 0;
+    if (this.#total > reads + writes) {
+      if (isOrdered || group === COORDINATOR) return false;
+      if (this.#exclusive > 0 && group !== this.#exclusiveGroup) return false;
+    }
+    return write ? reads === 0 : writes === 0 && this.#readWindow.mayStart;
   }
 
   /** Records that a request is sent to its shard. For a read, this may be a repetition. */
-  started({ group, write }: InFlightRequest): void {
-    const inFlight = write ? this.#writes : this.#reads;
-    inFlight[group] = (inFlight[group] ?? 0) + 1;
-    if (!write) this.#readWindow.started();
+  started(request: InFlightRequest): void {
+    this.#count(request, 1);
+    if (!request.write) this.#readWindow.started();
   }
 
-  completed({ group, write, reply }: InFlightRequest): void {
+  completed(request: InFlightRequest): void {
+    this.#count(request, -1);
+    if (!request.write) this.#readWindow.completed(request.reply as Reply);
+  }
+
+  /** Moves a request that is in flight from its shard to the coordinator. */
+  moveToCoordinator(request: InFlightRequest): void {
+    this.#count(request, -1);
+    request.group = COORDINATOR;
+    this.#count(request, 1);
+  }
+
+  #count({ group, write, isExclusive }: InFlightRequest, sign: 1 | -1): void {
     const inFlight = write ? this.#writes : this.#reads;
-    inFlight[group] = (inFlight[group] as number) - 1;
-    if (!write) this.#readWindow.completed(reply as Reply);
+    inFlight[group] = (inFlight[group] ?? 0) + sign;
+    this.#total += sign;
+    if (!isExclusive && group !== COORDINATOR) return;
+    this.#exclusive += sign;
+    if (sign > 0) this.#exclusiveGroup = group;
   }
 
   /**
@@ -41,6 +68,8 @@ export class ShardOrder {
 
   /** The shards that the client has written to, for WAIT. */
   get written(): GroupId[] {
-    return [...this.#writes.keys()].filter((group) => this.#writes[group] !== undefined) as GroupId[];
+    return [...this.#writes.keys()].filter(
+      (group) => group !== COORDINATOR && this.#writes[group] !== undefined,
+    ) as GroupId[];
   }
 }

@@ -50,6 +50,8 @@ import { keysReply } from "./fake-keys.ts";
 
 export interface FakeNodeOptions {
   readonly shards?: number;
+  /** The cluster has a coordinator. */
+  readonly coordinator?: boolean;
   /** Nodes of the cluster; this one is the first. Shard n is led by node n modulo nodes. */
   readonly nodes?: readonly { readonly clusterPort: number; readonly host?: string }[];
   /** Requests wait for a call of `answer` instead of running immediately. */
@@ -77,6 +79,8 @@ export class FakeNode implements NodeApi {
   readonly waiting: Request[] = [];
   /** Names of commands in the order in which they were given to `execute`. */
   readonly executed: string[] = [];
+  /** The requests that were given to `coordinate`. */
+  readonly coordinated: Set<Request> = new Set();
   /** If set, its result replaces the execution of a request. */
   reply: ((request: Request) => Reply | undefined) | undefined;
   /** The messages that were published to other nodes. */
@@ -128,6 +132,7 @@ export class FakeNode implements NodeApi {
     this.manual = options.manual ?? false;
     this.mapIsCurrent = options.mapIsCurrent ?? true;
     this.map = { ...mapOf(nodes, options.shards ?? 1), users: options.users };
+    if (options.coordinator === true) this.map = { ...this.map, coordinator: groupId(this.map.shards.length + 1) };
     this.#scripts = testScripts().scripts;
     const rows = this.rows;
     const version = (): number => this.#version;
@@ -229,6 +234,11 @@ export class FakeNode implements NodeApi {
     if (this.manual) this.waiting.push(request);
     else this.#run(request);
     this.#askForPass();
+  }
+
+  coordinate(request: Request): void {
+    this.coordinated.add(request);
+    this.execute(request);
   }
 
   costOf(request: Request): number {
@@ -344,7 +354,7 @@ export class FakeNode implements NodeApi {
     }
     const group = this.shardOf(request.slot);
     const leader = group === undefined ? undefined : this.leaderOf(group);
-    if (request.redirect && leader !== undefined && leader.node !== this.id) {
+    if (request.redirect && !this.coordinated.has(request) && leader !== undefined && leader.node !== this.id) {
       const { addresses } = this.map.nodes.get(leader.node) as NodeInfo;
       request.complete(movedReply(request.slot, addresses));
       return;

@@ -4,6 +4,7 @@ import type { AdmissionControl, ScheduledWork } from "../../../execution/admissi
 import {
   type CommandSpec,
   errorReply,
+  needsCoordinator,
   type Reply,
   scriptCallsOf,
   transactions,
@@ -57,6 +58,7 @@ export class ExecRequest extends InFlightRequest implements ScheduledWork {
    * time.
    */
   override complete(reply: Reply): void {
+    if (needsCoordinator(reply)) return super.complete(reply);
     // Once the local commands have run, an error that clients retry would make them publish twice.
     if (reply.type !== "array" || !this.#matchesQueue(reply.items))
       return super.complete(this.#localReplies?.length ? ONLY_LOCAL_RAN : reply);

@@ -1,0 +1,193 @@
+import fc from "fast-check";
+import { describe, expect, test } from "vitest";
+import { latin1, latin1Bytes } from "../../base/index.ts";
+import { INDETERMINATE, NEEDS_COORDINATOR, slotOfKey } from "../../execution/commands/index.ts";
+import type { Request } from "../../node/index.ts";
+import { DIRECT_RUNS_MAX } from "../dispatch/script-routes.ts";
+import type { FakeNode } from "./testing/fake-node.ts";
+import { world } from "./testing/world.ts";
+
+const cluster = { manual: true, shards: 3, coordinator: true } as const;
+/** With three shards, each of these keys is in another one. */
+const KEYS = ["a", "b", "c"] as const;
+const APPEND_TO = "return redis.call('APPEND', ARGV[1], ARGV[2])";
+const READ_FROM = "return redis.call('GET', ARGV[1])";
+
+/** Answers the waiting request at `position` with a refusal. */
+function refuse(node: FakeNode, position = 0): void {
+  node.waiting.splice(position, 1)[0]?.complete(NEEDS_COORDINATOR);
+  node.pass();
+}
+
+function answerAll(node: FakeNode): void {
+  do {
+    node.answerAll();
+    node.pass();
+  } while (node.waiting.length > 0);
+}
+
+const shown = (node: FakeNode): string[] =>
+  node.waiting.map((request) => `${node.coordinated.has(request) ? "*" : ""}${request.spec.name}`);
+
+test("refused writes go to the coordinator in order once nothing is in flight, and later writes take a new chain", () => {
+  const { node, client } = world(cluster);
+  client.pipeline(["APPEND", "a", "1"], ["SET", "b", "x"], ["APPEND", "a", "2"]);
+  const [chain, ...others] = node.waiting.map((request) => request.chain);
+  expect(chain).toBeGreaterThan(0);
+  expect(others).toEqual([chain, chain]);
+  refuse(node, 2);
+  client.send("APPEND", "a", "3");
+  refuse(node, 0);
+  expect(shown(node)).toEqual(["set"]);
+  node.answer();
+  node.pass();
+  expect(shown(node)).toEqual(["*append", "*append"]);
+  node.answerAll();
+  node.pass();
+  expect(shown(node)).toEqual(["append"]);
+  expect([0, chain]).not.toContain(node.waiting[0]?.chain);
+  client.send("GET", "a");
+  answerAll(node);
+  expect(client.take()).toEqual([1, "OK", 2, 3, "123"]);
+});
+
+test.each([
+  ["has run", (node: FakeNode) => node.answer()],
+  ["has an unknown outcome", (node: FakeNode) => node.waiting.shift()?.complete(INDETERMINATE)],
+])("a refused write fails without effect if a later write to its shard %s", (_, complete) => {
+  const { node, client } = world(cluster);
+  client.pipeline(["SET", "a", "first"], ["SET", "a", "second"], ["SET", "{a}c", "third"]);
+  refuse(node);
+  complete(node);
+  refuse(node);
+  answerAll(node);
+  expect(client.take()).toEqual([expect.stringMatching(/^-TRYAGAIN /), expect.anything(), "OK"]);
+  expect(latin1(node.rows.get("a")?.payload ?? new Uint8Array())).not.toBe("first");
+});
+
+test("a script holds back the commands for other shards, unless there is only one or no coordinator", () => {
+  const sent = (options: object): string[] => {
+    const { node, client } = world({ ...cluster, ...options });
+    client.pipeline(["EVAL", APPEND_TO, "1", "a", "b", "1"], ["SET", "a", "x"], ["SET", "b", "2"]);
+    return shown(node);
+  };
+  expect(sent({})).toEqual(["eval", "set"]);
+  expect(sent({ shards: 1 })).toEqual(["eval", "set", "set"]);
+  expect(sent({ coordinator: false })).toEqual(["eval", "set", "set"]);
+});
+
+test("a script that was overtaken before the cluster had a coordinator is not run out of order", () => {
+  const { node, client } = world({ ...cluster, coordinator: false });
+  client.pipeline(["EVAL", APPEND_TO, "1", "a", "b", "1"], ["SET", "b", "2"], ["GET", "b"]);
+  refuse(node);
+  answerAll(node);
+  expect(client.take()).toEqual([expect.stringMatching(/^-TRYAGAIN /), "OK", "2"]);
+});
+
+test("the refused writes of a client that has disconnected still execute", () => {
+  const { node, connections, client } = world(cluster);
+  client.pipeline(["APPEND", "a", "1"], ["APPEND", "a", "2"]);
+  refuse(node);
+  client.close();
+  refuse(node);
+  answerAll(node);
+  expect(latin1(node.rows.get("a")?.payload as Uint8Array)).toBe("12");
+  expect(connections.requestsInFlight).toBe(0);
+});
+
+test("a script that keeps being refused skips its shard, and returns there when it stays in it", () => {
+  const { node, client } = world(cluster);
+  const triesShard = (isRefused: boolean): boolean => {
+    client.send("EVAL", APPEND_TO, "1", "a", "b", "x");
+    const isOnShard = shown(node)[0] === "eval";
+    if (isOnShard && isRefused) refuse(node);
+    answerAll(node);
+    return isOnShard;
+  };
+  const tries = (runs: number, isRefused: boolean): number =>
+    Array.from({ length: runs }, () => triesShard(isRefused)).filter(Boolean).length;
+  expect(tries(1, true) + tries(3, false)).toBe(4);
+  expect(tries(400, true)).toBeLessThan(8);
+  tries(DIRECT_RUNS_MAX, false);
+  expect(tries(10, false)).toBe(10);
+});
+
+test("a refused take of a blocking command and a refused part of a multi-key command go to the coordinator", () => {
+  const { node, client } = world({ shards: 3, coordinator: true });
+  client.ask("RPUSH", "a", "job");
+  node.reply = (request) => (node.coordinated.has(request) ? undefined : NEEDS_COORDINATOR);
+  expect(client.ask("BLPOP", "a", "0")).toEqual(["a", "job"]);
+  expect(client.ask("MSET", "a", "1", "b", "2")).toBe("OK");
+  expect([...node.rows.keys()].sort()).toEqual(["a", "b"]);
+});
+
+test("FLUSHALL on the cluster port is repeated while a shard has locks, but not for ever", () => {
+  const { node, another, after } = world({ coordinator: true });
+  const client = another(true);
+  client.ask("SET", "a", "1");
+  node.reply = () => NEEDS_COORDINATOR;
+  client.send("FLUSHALL");
+  after(1_000);
+  expect(client.take()).toEqual([]);
+  after(3_000);
+  expect(client.take()).toEqual([expect.stringMatching(/^-TRYAGAIN /)]);
+  client.send("FLUSHALL");
+  node.reply = undefined;
+  after(100);
+  expect([client.take(), node.rows.size]).toEqual([["OK"], 0]);
+});
+
+describe("whatever is refused, retried or postponed", () => {
+  const key = fc.constantFrom(...KEYS);
+  const command = fc.oneof(
+    fc.tuple(key, fc.nat(9)).map(([name, digit]) => ["APPEND", name, String(digit)]),
+    key.map((name) => ["GET", name]),
+    fc.tuple(key, key).map(([own, other]) => ["EVAL", APPEND_TO, "1", own, other, "s"]),
+    fc.tuple(key, key).map(([own, other]) => ["EVAL_RO", READ_FROM, "1", own, other]),
+  );
+
+  /** Completes one waiting request in a way that a real cluster could. `choice` selects the request and its fate. */
+  function step(node: FakeNode, broken: Set<string>, choice: number): void {
+    const laneOf = (request: Request): string =>
+      `${node.coordinated.has(request) ? "coordinator" : node.shardOf(request.slot)} ${request.spec.flags.includes("write")}`;
+    const lane = laneOf(node.waiting[choice % node.waiting.length] as Request);
+    const position = node.waiting.findIndex((request) => laneOf(request) === lane);
+    const request = node.waiting[position] as Request;
+    const isWrite = request.spec.flags.includes("write");
+    const fate = Math.floor(choice / 64) % 8;
+    if (!isWrite && (request.unwanted === true || fate === 0)) return node.postpone(position, 100);
+    if (!isWrite && fate === 1) {
+      node.waiting.push(...node.waiting.splice(position, 1));
+      return request.retried?.();
+    }
+    const touched = request.spec.hasUndeclaredKeys === true ? request.args[3] : request.args[0];
+    const isForeign = node.shardOf(slotOfKey(touched as Uint8Array)) !== node.shardOf(request.slot);
+    const chain = `${lane} ${request.chain}`;
+    const isRefused = isForeign || (isWrite && (fate < 2 || broken.has(chain)));
+    if (node.coordinated.has(request) || !isRefused) return node.answer(position);
+    if (isWrite) broken.add(chain);
+    refuse(node, position);
+  }
+
+  test("a pipeline gets the replies that it would get from a single server", () => {
+    const { node: shards } = world(cluster);
+    expect(new Set(KEYS.map((name) => shards.shardOf(slotOfKey(latin1Bytes(name))))).size).toBe(3);
+    const pipelines = fc.array(command, { minLength: 2, maxLength: 16, size: "max" });
+    fc.assert(
+      fc.property(pipelines, fc.array(fc.nat(), { maxLength: 80, size: "max" }), (commands, choices) => {
+        const single = world().client;
+        const { node, connections, client } = world(cluster);
+        const broken = new Set<string>();
+        client.pipeline(...commands);
+        for (let at = 0; node.waiting.length > 0; at += 1) {
+          step(node, broken, choices[at] ?? 7 * 64);
+          node.pass();
+          node.pass();
+        }
+        expect(client.take()).toEqual(commands.map((args) => single.ask(...args)));
+        expect(connections.requestsInFlight).toBe(0);
+      }),
+      { numRuns: 150 },
+    );
+  });
+});

@@ -1,0 +1,117 @@
+import { type GroupId, mark } from "../../../base/index.ts";
+import { errorReply, NIL } from "../../../execution/commands/index.ts";
+import { NO_CHAIN } from "../../../execution/state-machine/index.ts";
+import { NO_SCRIPT } from "../../dispatch/index.ts";
+import { InFlightRequest, type ReplyEntry } from "./in-flight-request.ts";
+import type { ReplyQueue } from "./reply-queue.ts";
+import type { ShardOrder } from "./shard-order.ts";
+
+const OVERTAKEN = errorReply(
+  "TRYAGAIN",
+  "The command had to wait for the coordinator, but a later command of this connection may have run already. It had no effect",
+);
+
+/**
+ * Sends the requests of one connection that shards have refused to the coordinator, in the order of the commands.
+ *
+ * A shard that has refused a write also refuses the later writes of its chain, and the later reads of a refused read
+ * are repeated. The connection must start nothing while `count` is above 0. When everything in flight has been answered
+ * or refused, the refused requests are therefore the last ones of their shards, and can run again without reordering.
+ */
+export class RefusedRequests {
+  /** The number of requests that wait to be sent to the coordinator. */
+  count = 0;
+  readonly #replies: ReplyQueue;
+  readonly #order: ShardOrder;
+  #isClosed = false;
+  /** What was the first entry of the reply queue when the client disconnected. */
+  #abandoned: ReplyEntry | undefined;
+
+  constructor(replies: ReplyQueue, order: ShardOrder) {
+    this.#replies = replies;
+    this.#order = order;
+  }
+
+  add(request: InFlightRequest): void {
+    if (!request.write && !this.#isClosed) this.#replies.refuse(request);
+    request.isRefused = true;
+    this.count += 1;
+  }
+
+  /** Call before the reply queue is cleared. The writes of a client that has disconnected still execute. */
+  close(): void {
+    this.#isClosed = true;
+    this.#abandoned = this.#replies.first;
+  }
+
+  /** Passes to `send` the oldest refused requests that may run concurrently, if nothing else is running. */
+  resend(send: (request: InFlightRequest) => void): void {
+    const requests = this.#pending();
+    if (requests.some(isRunning)) return;
+    const overtaken = overtakenAmong(requests);
+    const due = this.#dueAmong(requests);
+    this.count -= due.length;
+    for (const request of due) {
+      request.isRefused = false;
+      request.chain = NO_CHAIN;
+      this.#order.moveToCoordinator(request);
+      if (overtaken.has(request)) {
+        mark("connection: refused request overtaken");
+        request.complete(OVERTAKEN);
+      } else if (this.#isClosed && !request.write) request.complete(NIL);
+      else {
+        mark("connection: refused request coordinated");
+        send(request);
+      }
+    }
+  }
+
+  /** The requests whose replies have not been written, oldest first. */
+  #pending(): InFlightRequest[] {
+    const requests: InFlightRequest[] = [];
+    for (let entry = this.#abandoned ?? this.#replies.first; entry !== undefined; entry = entry.next) {
+      if (entry instanceof InFlightRequest) requests.push(entry);
+    }
+    return requests;
+  }
+
+  /** Reads and writes can overtake each other, and a read that waits to be repeated goes first. */
+  #dueAmong(requests: readonly InFlightRequest[]): InFlightRequest[] {
+    const due: InFlightRequest[] = [];
+    for (const request of requests) {
+      if (request.droppedBytes !== undefined && !this.#isClosed) break;
+      if (!request.isRefused) continue;
+      if (request.write !== (due[0] ?? request).write) break;
+      due.push(request);
+    }
+    return due;
+  }
+}
+
+const isRunning = ({ reply, isRefused, droppedBytes }: InFlightRequest): boolean =>
+  reply === undefined && !isRefused && droppedBytes === undefined;
+
+/**
+ * Returns the refused requests that can no longer run in order, because a later one may have taken effect. A shard can
+ * forget a broken chain, and the outcome of a write can be unknown. A script that was sent before the cluster had a
+ * coordinator has not held back the commands for other shards.
+ *
+ * A client that numbers its writes gets no promise of order, so these are never failed.
+ */
+function overtakenAmong(requests: readonly InFlightRequest[]): Set<InFlightRequest> {
+  const overtaken = new Set<InFlightRequest>();
+  const used = new Set<GroupId>();
+  const written = new Set<GroupId>();
+  for (let at = requests.length - 1; at >= 0; at -= 1) {
+    const request = requests[at] as InFlightRequest;
+    const { group } = request;
+    if (request.reply !== undefined) {
+      used.add(group);
+      if (request.chain !== NO_CHAIN) written.add(group);
+    } else if (request.isRefused && request.origin === undefined) {
+      const hasLeftShard = request.script !== NO_SCRIPT && used.size > (used.has(group) ? 1 : 0);
+      if (written.has(group) || hasLeftShard) overtaken.add(request);
+    }
+  }
+  return overtaken;
+}

@@ -1,0 +1,16 @@
+import { needsCoordinator, type Reply } from "../../execution/commands/index.ts";
+import type { NodeApi, Request } from "../../node/index.ts";
+
+/**
+ * Runs a request on its shard, or on the coordinator if the shard refuses it. Other requests can overtake it on the
+ * way, so this is for callers that keep no order among their requests. A connection uses `RefusedRequests` instead.
+ *
+ * The coordinator cannot run a log operation such as FLUSH, so the caller of one gets the refusal.
+ */
+export function executeOrCoordinate(node: Pick<NodeApi, "execute" | "coordinate">, request: Request): void {
+  const complete = (reply: Reply): void => {
+    if (needsCoordinator(reply) && request.spec.run !== undefined) node.coordinate(request);
+    else request.complete(reply);
+  };
+  node.execute({ ...request, complete });
+}

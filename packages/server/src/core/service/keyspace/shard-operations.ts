@@ -1,0 +1,53 @@
+import { type GroupId, LEADERLESS_HOLD_MS, mark, type Slot } from "../../base/index.ts";
+import { type CommandSpec, errorReply, needsCoordinator, type Reply } from "../../execution/commands/index.ts";
+import type { NodeApi } from "../../node/index.ts";
+import { type KeyspaceClient, sendToShard } from "./shards.ts";
+
+const STILL_LOCKED = errorReply(
+  "TRYAGAIN",
+  `Cross-shard transactions kept keys of the shard locked for ${LEADERLESS_HOLD_MS / 1000} s, so the command had no effect there`,
+);
+
+/**
+ * Sends FLUSH and SWAP to shards. A shard refuses them while a cross-shard transaction has locks there, and they are
+ * then sent again on each tick, for at most LEADERLESS_HOLD_MS.
+ */
+export class ShardOperations {
+  readonly #node: NodeApi;
+  #retries: (() => void)[] = [];
+
+  constructor(node: NodeApi) {
+    this.#node = node;
+    node.onTick((nowMs) => {
+      if (this.#retries.length === 0) return undefined;
+      const retries = this.#retries;
+      this.#retries = [];
+      for (const retry of retries) retry();
+      return nowMs;
+    });
+  }
+
+  /** Sends the operation to all these shards concurrently, and calls `done` when all have replied. */
+  send(
+    client: KeyspaceClient,
+    spec: CommandSpec,
+    args: readonly Uint8Array[],
+    shards: ReadonlyMap<GroupId, Slot>,
+    done: (replies: ReadonlyMap<GroupId, Reply>) => void,
+  ): void {
+    const untilMs = this.#node.nowMs + LEADERLESS_HOLD_MS;
+    const replies = new Map<GroupId, Reply>();
+    const attempt = (group: GroupId, slot: Slot): void =>
+      sendToShard(client, this.#node, spec, slot, args, (reply) => {
+        if (needsCoordinator(reply) && this.#node.nowMs < untilMs) {
+          mark("keyspace: flush waits for locks");
+          this.#retries.push(() => attempt(group, slot));
+          return;
+        }
+        replies.set(group, needsCoordinator(reply) ? STILL_LOCKED : reply);
+        if (replies.size === shards.size) done(replies);
+      });
+    for (const [group, slot] of shards) attempt(group, slot);
+    if (shards.size === 0) done(replies);
+  }
+}
