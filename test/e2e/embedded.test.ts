@@ -15,7 +15,7 @@ test("the example counts its runs and exits by itself", async () => {
   for (const count of [1, 2]) {
     const { code, output } = await run(execPath, [here("../../examples/embedded/main.mjs"), data, ...ports]);
     expect(output).toBe(
-      `node-1 is ready with 2 groups; this is run ${count}.\nThe node has shut down; its data stays on disk.\n`,
+      `node-1 is ready with 3 groups; this is run ${count}.\nThe node has shut down; its data stays on disk.\n`,
     );
     expect(code).toBe(0);
   }

@@ -1,5 +1,5 @@
 import { SHERD_CLI } from "@sherd/testkit";
-import type { ClusterStatus } from "../../packages/server/src/daemon/status-summary.ts";
+import { allGroupsOf, type ClusterStatus } from "../../packages/server/src/daemon/status-summary.ts";
 import type { TestCluster } from "./cluster.ts";
 import { run } from "./external-programs.ts";
 import { eventually } from "./wait.ts";
@@ -17,15 +17,17 @@ const ATTEMPT_MS_MAX = 60_000;
  * Returns whether exactly the named nodes are members and ready, every group has a leader, and every shard has three
  * healthy replicas. The meta group may have more replicas in a larger cluster.
  */
-function isHealthy({ groups, nodes }: ClusterStatus, names: readonly string[]): boolean {
+function isHealthy(status: ClusterStatus, names: readonly string[]): boolean {
+  const { nodes } = status;
+  const groups = allGroupsOf(status);
   const members = nodes.filter(({ state }) => state === "ready").map(({ name }) => name);
   return (
     String(members.sort()) === String([...names].sort()) &&
     nodes.length === names.length &&
     groups.every(
-      ({ leader, replicas, slots }) =>
+      ({ group, leader, replicas }) =>
         leader !== undefined &&
-        (replicas.length === REPLICAS || slots.length === 0) &&
+        (replicas.length === REPLICAS || group === 0) &&
         replicas.every(({ lag, stopped, damaged }) => lag !== undefined && !stopped && !damaged),
     )
   );

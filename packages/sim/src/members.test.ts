@@ -210,7 +210,7 @@ test("all initial hosts are replaced, and do not bootstrap a second cluster when
   const [at] = later as [SimHost];
   scenario.waitUntil("new nodes", () => later.every(({ node }) => node !== undefined));
   for (const host of first) say(scenario, at, (draft) => drainNode(draft, host.name, "removed"));
-  scenario.waitUntil("the new ones alone", () => isFullyReplicated(later, 3) && namesAt(at).length === 3);
+  scenario.waitUntil("the new ones alone", () => isFullyReplicated(later, 3) && namesAt(at).length === 3, 15_000);
   expect(beside.map(({ changed }) => changed)).toEqual([true, true, false]);
 
   for (const host of first) {

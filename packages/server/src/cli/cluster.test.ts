@@ -3,7 +3,7 @@ import { type AddressInfo, createServer, type Server } from "node:net";
 import { expect, onTestFinished, test } from "vitest";
 import { LEVEL_1, LEVEL_NEWEST, type Level, type NodeId } from "../core/base/index.ts";
 import { Role } from "../core/raft/index.ts";
-import { type ClusterMap, FIRST_MARKS } from "../core/replication/cluster/index.ts";
+import { type ClusterMap, editMap, FIRST_MARKS } from "../core/replication/cluster/index.ts";
 import { bootstrapPlan } from "../daemon/plan.ts";
 import { clusterMapToJson } from "../daemon/plan-json.ts";
 import { fileWith, statusOf } from "../daemon/testing/status-replies.ts";
@@ -17,6 +17,9 @@ async function listening(server: Server): Promise<number> {
   onTestFinished(() => void server.close());
   return (server.address() as AddressInfo).port;
 }
+
+const withCoordinator = (map: ClusterMap): ClusterMap =>
+  editMap(map, { expected: 0, newShard: { nodes: [...map.nodes.keys()], isCoordinator: true } }, 1);
 
 /** Starts three fake nodes that support the levels `newest`. They record CLUSTER FINISH-UPGRADE and send `reply`. */
 async function cluster(newest: readonly Level[], reply = "+OK", hasLeaders = true) {
@@ -40,7 +43,7 @@ async function cluster(newest: readonly Level[], reply = "+OK", hasLeaders = tru
     newest.map((speaks, at) =>
       listening(
         createHttpServer((_, response) => {
-          const known = map as ClusterMap;
+          const known = level === LEVEL_1 ? (map as ClusterMap) : withCoordinator(map as ClusterMap);
           const { levels: _levels, ...status } = statusOf(known, [...known.nodes.keys()][at] as NodeId, (group) => ({
             ...group,
             level,

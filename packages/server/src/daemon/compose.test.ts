@@ -20,13 +20,13 @@ test("a start that fails at its last port releases everything, so the next start
   // The same peer port, log and store.
   const node = await startNode(one.config(ports));
   await node.ready;
-  expect(node.status().groups).toHaveLength(3);
+  expect(node.status().groups).toHaveLength(4);
   await node.close();
 });
 
 test("a new single-node cluster enables the newest format level automatically", async () => {
   const node = await startNode(one.config({}));
-  await expect.poll(() => node.status().groups.map(({ level }) => level)).toEqual(Array(3).fill(LEVEL_NEWEST));
+  await expect.poll(() => node.status().groups.map(({ level }) => level)).toEqual(Array(4).fill(LEVEL_NEWEST));
   await expect.poll(() => node.status().levels).toMatchObject({ marked: LEVEL_NEWEST, least: LEVEL_NEWEST });
   await node.close();
 });

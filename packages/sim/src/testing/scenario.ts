@@ -55,10 +55,10 @@ export class Scenario {
     this.world.run(this.world.nowMs + ms);
   }
 
-  /** Throws if the condition is not reached within ten seconds of virtual time. */
-  waitUntil(what: string, reached: () => boolean): void {
-    this.world.run(this.world.nowMs + 10_000, reached);
-    if (!reached()) throw new Error(`${what}: not within ten seconds`);
+  /** Throws if the condition is not reached within `timeoutMs` of virtual time. */
+  waitUntil(what: string, reached: () => boolean, timeoutMs = 10_000): void {
+    this.world.run(this.world.nowMs + timeoutMs, reached);
+    if (!reached()) throw new Error(`${what}: not within ${timeoutMs} ms`);
   }
 
   leaders(): SimHost[] {

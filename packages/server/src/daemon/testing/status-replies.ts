@@ -2,7 +2,7 @@
 import { index, LEVEL_NEWEST, type NodeId, term } from "../../core/base/index.ts";
 import type { GroupStatus, NodeStatus } from "../../core/node/index.ts";
 import { Role } from "../../core/raft/index.ts";
-import { type ClusterMap, NEW_MARKS } from "../../core/replication/cluster/index.ts";
+import { type ClusterMap, NEW_MARKS, placementsOf } from "../../core/replication/cluster/index.ts";
 import { type ClusterFile, checkClusterFile } from "../cluster-file.ts";
 
 export function fileWith(httpPorts: readonly number[]): ClusterFile {
@@ -24,7 +24,7 @@ export function statusOf(
   node: NodeId,
   change: (group: GroupStatus) => GroupStatus = (group) => group,
 ): NodeStatus {
-  const groups = [{ group: 0, replicas: map.metaReplicas }, ...map.shards].flatMap(({ group, replicas }) =>
+  const groups = placementsOf(map).flatMap(({ group, replicas }) =>
     replicas
       .filter((replica) => replica.node === node)
       .map(({ replica }) =>
