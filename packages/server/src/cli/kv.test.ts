@@ -1,7 +1,7 @@
 import { Readable } from "node:stream";
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { FakeServer } from "../../../client/src/testing/fake-server.ts";
-import { VALUE_BYTES_MAX } from "../core/base/index.ts";
+import { REQUEST_LIMITS } from "../core/base/index.ts";
 import { readValue, register } from "./kv.ts";
 import { type GrpcStore, grpcStore, respStore } from "./testing/fake-stores.ts";
 import { type CliResult, runCli } from "./testing/run-cli.ts";
@@ -89,7 +89,8 @@ test("bytes that are not UTF-8 are rejected before they are sent over gRPC", asy
 test("a value from standard input is read byte for byte, up to the size limit", async () => {
   const bytes = await readValue(Readable.from([Buffer.from([0, 0xff]), Buffer.from("\n")]));
   expect([...bytes]).toEqual([0, 0xff, 10]);
-  const whole = Buffer.alloc(VALUE_BYTES_MAX);
-  expect((await readValue(Readable.from([whole]))).length).toBe(VALUE_BYTES_MAX);
-  await expect(readValue(Readable.from([whole, Buffer.from("x")]))).rejects.toThrow(`longer than ${VALUE_BYTES_MAX}`);
+  const { argumentBytesMax } = REQUEST_LIMITS;
+  const whole = Buffer.alloc(argumentBytesMax);
+  expect((await readValue(Readable.from([whole]))).length).toBe(argumentBytesMax);
+  await expect(readValue(Readable.from([whole, Buffer.from("x")]))).rejects.toThrow(`longer than ${argumentBytesMax}`);
 });

@@ -19,6 +19,7 @@ import type { CommandOrigin } from "../../execution/state-machine/index.ts";
 import type { NodeApi } from "../../node/index.ts";
 import { type Dispatcher, scriptIdOf, USE_HANDLER, withAclRules } from "../dispatch/index.ts";
 import type { LocalCommands } from "./handlers/index.ts";
+import { LargeCommands } from "./large-commands.ts";
 import {
   concernsKeys,
   discardedBecauseOf,
@@ -76,6 +77,7 @@ export class CommandIntake {
   readonly #parser: RequestParser;
   readonly #replies: ReplyQueue;
   readonly #sender: RequestSender;
+  readonly #large: LargeCommands;
   readonly #shardOf: ShardOf | undefined;
   /** The oldest command that has not started. */
   #held: InFlightRequest | HeldLocal | undefined;
@@ -102,6 +104,7 @@ export class CommandIntake {
     this.#parser = client.parser;
     this.#replies = client.replies;
     this.#sender = sender;
+    this.#large = new LargeCommands(client, shared);
     this.#shardOf = shared.dispatcher.shardLookupFor(client);
   }
 
@@ -113,6 +116,7 @@ export class CommandIntake {
   /** Whether another command may start, given the limits on commands in flight and on unread replies. */
   get mayStart(): boolean {
     if (this.#deferred !== undefined || this.#isSelecting() || this.#sender.hasRefused) return false;
+    if (this.#large.isRunning) return false;
     const { isBackedUp, readsToRepeat, length } = this.#replies;
     if (isBackedUp || readsToRepeat > 0 || length >= CONNECTION_INFLIGHT_MAX) return false;
     const left = CONNECTIONS_INFLIGHT_MAX - this.#shared.requestsInFlight;
@@ -137,6 +141,7 @@ export class CommandIntake {
   /** The client has disconnected. Commands in flight still execute, and their replies are discarded. */
   close(): void {
     this.#parser.close();
+    this.#large.close();
     this.#client.backlog.clear();
     this.#transactions?.end();
     this.#deferred?.later.abandon();
@@ -149,6 +154,7 @@ export class CommandIntake {
   /** Parses and starts one command. Returns false if there is none, or if it must wait. */
   #parseNext(): boolean {
     const parser = this.#parser;
+    this.#large.end();
     switch (parser.next()) {
       case Parsed.command:
         return this.#startParsed();
@@ -190,7 +196,7 @@ export class CommandIntake {
    */
   #startOnce(spec: CommandSpec): boolean {
     const parser = this.#parser;
-    const given = Array.from({ length: parser.argCount - 1 }, (_, at) => parser.arg(at + 1));
+    const given = Array.from({ length: Math.min(parser.argCount - 1, ONCE_ARGS) }, (_, at) => parser.arg(at + 1));
     if (!arityFits(spec, given.length)) return this.#reject(spec, given, wrongArity(spec.name));
     const [session, sequence, ackedBelow] = given as [Uint8Array, Uint8Array, Uint8Array];
     const origin = originOf(session, sequence, ackedBelow);
@@ -209,6 +215,13 @@ export class CommandIntake {
     const args = new Array<Uint8Array>(count - 1);
     for (let i = 1; i < count; i += 1) args[i - 1] = parser.arg(at + i);
     if (spec?.opcode === 0) spec = shardCommandOf(spec, args);
+    const tooLarge = parser.isLarge
+      ? this.#large.admit(spec, args, (this.#transactions?.queued ?? -1) >= 0)
+      : undefined;
+    if (tooLarge !== undefined) {
+      this.#transactions?.abort();
+      return this.#reject(spec, args, tooLarge);
+    }
     const client = this.#client;
     if (client.user?.unrestricted !== true) {
       const refusal = refusalOf(client, this.#shared, spec, args);
@@ -305,7 +318,7 @@ export class CommandIntake {
   }
 
   #start(request: InFlightRequest): boolean {
-    return this.#sender.start(request) || this.#hold(request);
+    return this.#large.start(request, this.#sender) || this.#hold(request);
   }
 
   /** Starts a local command. It may change how replies are encoded, so all earlier replies must be written first. */
@@ -342,6 +355,7 @@ export class CommandIntake {
   #await(deferred: DeferredReply): boolean {
     this.#deferred = deferred;
     this.#client.deferredReply = deferred.later;
+    this.#large.deferred(deferred.later);
     this.#replies.enqueue(deferred);
     deferred.later.await((reply) => this.#onDeferredReply(deferred, reply));
     return true;

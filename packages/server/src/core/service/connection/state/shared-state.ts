@@ -23,6 +23,7 @@ export const isExpensive = ({ name, flags }: CommandSpec, pubsub: PubSub): boole
 class SharedInput implements InputBudget {
   readonly bytesMax: number;
   takenBytes = 0;
+  readonly #pending: Set<{ readonly bytes: number; readonly isOver: () => boolean }> = new Set();
 
   constructor(bytesMax: number) {
     this.bytesMax = bytesMax;
@@ -36,6 +37,17 @@ class SharedInput implements InputBudget {
 
   release(bytes: number): void {
     this.takenBytes -= bytes;
+  }
+
+  /** Releases the memory at the first tick at which `isOver` returns true. */
+  releaseWhen(bytes: number, isOver: () => boolean): void {
+    this.#pending.add({ bytes, isOver });
+  }
+
+  tick(): undefined {
+    for (const pending of this.#pending) {
+      if (pending.isOver() && this.#pending.delete(pending)) this.release(pending.bytes);
+    }
   }
 }
 
@@ -78,6 +90,7 @@ export class SharedState {
     this.budget = serverInfo.budget ?? ROOMY_MEMORY_BUDGET;
     this.input = new SharedInput(this.budget.inputBytes);
     this.backlogs = new Backlogs(this.budget.inputBytes);
+    node.onTick(() => this.input.tick());
     this.access = new Access(serverInfo.secrets);
     this.settings = new Settings(serverInfo.directory, serverInfo.debugCommand);
     this.pubsub = new PubSub(node, this.budget.outputBytes);
