@@ -245,6 +245,7 @@ async function openNodeOn(
         map: parts.map,
         commandOf: commandByOpcode,
         shardLimits: { replies: replyLimitsFor(config.budget) },
+        batchBytesMax: config.budget.inputBytes + config.budget.outputBytes,
         scripts: new ScriptEngine(
           (file) => readFileSync(new URL(file, WASM_FOLDER)),
           (bytes) => env.latin1(bytes),

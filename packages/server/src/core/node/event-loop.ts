@@ -2,6 +2,7 @@ import { DurationHistogram, type GroupId } from "../base/index.ts";
 import type { Env, PeerLinks } from "../env/index.ts";
 import type { AdmissionControl } from "../execution/admission/index.ts";
 import type { RaftCore, RaftEvents } from "../raft/index.ts";
+import { type Coordinator } from "../replication/coordinator/index.ts";
 import type { LeaderHints, Leadership } from "../replication/leadership/index.ts";
 import type { Replica } from "../replication/replica/index.ts";
 import type { Requests } from "../replication/routing/index.ts";
@@ -36,6 +37,7 @@ interface EventLoopDependencies {
   readonly host: ReplicaHost;
   readonly reconciler: ReplicaReconciler;
   readonly requests: Requests;
+  readonly coordinator: Coordinator;
   readonly hints: LeaderHints;
   readonly leadership: Leadership;
   readonly upgrade: Upgrade;
@@ -90,6 +92,7 @@ export class EventLoop {
     const startedMs = env.monotonicMs();
     if (this.#ticks.take()) this.#processTick();
     requests.beginIteration();
+    this.#deps.coordinator.runIteration();
     scheduler.submitToRaft();
     let more = true;
     for (let round = 0; more && round < EXEC_ROUNDS_MAX; round += 1) more = raft.exec(raftEvents);
@@ -129,6 +132,7 @@ export class EventLoop {
     this.#deps.reconciler.tick();
     this.#deps.upgrade.tick();
     requests.tick();
+    this.#deps.coordinator.tick();
     admission.foregroundLoad.tick(nowMs);
     admission.replies.tick(nowMs);
     this.#ticks.notifyListeners(nowMs);

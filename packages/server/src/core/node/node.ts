@@ -11,6 +11,7 @@ import {
 import type { Env } from "../env/index.ts";
 import type { AdmissionControl } from "../execution/admission/index.ts";
 import { errorReply, type Reply, SLOT_NOT_SERVED } from "../execution/commands/index.ts";
+import { NO_SCRIPT } from "../execution/scripting/index.ts";
 import type { RaftCore } from "../raft/index.ts";
 import { type ClusterMap, type ClusterSettings, coordinatorOf } from "../replication/cluster/index.ts";
 import type { LeaderHint } from "../replication/leadership/index.ts";
@@ -27,6 +28,9 @@ import { type NodeStatus, toNodeStatus } from "./status/node-status.ts";
 import type { TickListener } from "./tick-schedule.ts";
 import type { ChangeUsers } from "./user-changes.ts";
 import { type NodeComponents, wireNode } from "./wiring.ts";
+
+/** The shards of an upgraded cluster reach level 3, and start to refuse requests, shortly before it has a coordinator. */
+const NO_COORDINATOR = errorReply("CLUSTERDOWN", "The cluster has no coordinator yet");
 
 /**
  * The facade of a node. It has no state of its own: it implements `NodeApi` for clients by delegating to the node's
@@ -104,7 +108,7 @@ export class Node implements NodeApi {
 
   coordinate(request: Request): void {
     const group = coordinatorOf(this.map);
-    if (group === undefined) request.complete(errorReply("CLUSTERDOWN", "The cluster has no coordinator yet"));
+    if (group === undefined) request.complete(request.spec.name.startsWith("evalsha") ? NO_SCRIPT : NO_COORDINATOR);
     else this.components.requests.route(group, request, request.args);
   }
 

@@ -31,4 +31,6 @@ export interface NodeOptions {
   readonly admissionLimits?: AdmissionLimits | undefined;
   /** Defaults to the production limits. */
   readonly largeRequests?: LargeRequestLimits | undefined;
+  /** The memory that a cross-shard batch may use for the rows that it reads, while this node is the coordinator. */
+  readonly batchBytesMax?: number | undefined;
 }

@@ -11,7 +11,7 @@ import {
 import type { Env, PeerLinks } from "../env/index.ts";
 import type { AdmissionControl } from "../execution/admission/index.ts";
 import type { CommandSpec } from "../execution/commands/index.ts";
-import type { Effect } from "../execution/scripting/index.ts";
+import { type Effect, type ScriptDependencies } from "../execution/scripting/index.ts";
 import {
   KeyspaceStatistics,
   ShardStateMachine,
@@ -164,13 +164,25 @@ export class ReplicaHost implements HostingNode {
   createStateMachine(keyspace: Keyspace): StateMachine {
     if (keyspace.corruption !== undefined) return new VoteOnlyStateMachine(keyspace);
     if (keyspace.group === META_GROUP) return new MetaStateMachine(keyspace, (map) => this.#onMapApplied(map));
-    const { map, requests, commandOf } = this.#deps;
-    return new ShardStateMachine(this.env, keyspace, commandOf, this.keyspaceCounts, this.#options.shardLimits, {
+    const { commandOf } = this.#deps;
+    return new ShardStateMachine(
+      this.env,
+      keyspace,
+      commandOf,
+      this.keyspaceCounts,
+      this.#options.shardLimits,
+      this.scripts,
+    );
+  }
+
+  get scripts(): ScriptDependencies {
+    const { map, requests } = this.#deps;
+    return {
       engine: this.#options.scripts,
       shardOf: (slot: Slot) => map.shardOf(slot),
       onEffect: (effect) => this.#onScriptEffect(effect),
       isTracing: () => requests.isTracing,
-    });
+    };
   }
 
   #onMapApplied(map: ClusterMap): void {

@@ -8,6 +8,8 @@ import {
 } from "../base/index.ts";
 import { AdmissionControl, ReplyMemory } from "../execution/admission/index.ts";
 import type { CommandSpec } from "../execution/commands/index.ts";
+import { COMMAND_LIMITS } from "../execution/state-machine/index.ts";
+import { Coordinator } from "../replication/coordinator/index.ts";
 import { LeaderHints, Leadership } from "../replication/leadership/index.ts";
 import type { Replica } from "../replication/replica/index.ts";
 import { Requests } from "../replication/routing/index.ts";
@@ -32,6 +34,9 @@ import { StatusCollector } from "./status/collector.ts";
 import { UniqueNumbers } from "./unique-numbers.ts";
 import { WriteCosts } from "./write-costs.ts";
 
+/** See `NodeOptions.batchBytesMax`. */
+const BATCH_BYTES_DEFAULT: number = 256 * 1024 * 1024;
+
 /** The components of a node that `Node` delegates to. */
 export interface NodeComponents {
   readonly map: LocalMap;
@@ -46,6 +51,7 @@ export interface NodeComponents {
   readonly hints: LeaderHints;
   readonly leadership: Leadership;
   readonly requests: Requests;
+  readonly coordinator: Coordinator;
   readonly broadcast: Broadcast;
   readonly mapChanges: MapChanges;
   readonly host: ReplicaHost;
@@ -55,12 +61,9 @@ export interface NodeComponents {
   readonly collector: StatusCollector;
 }
 
-/**
- * Constructs the components of a node, from the bottom up. Each component declares what it needs in an interface of its
- * own, and is given everything that has been constructed before it. Calls in the other direction are callbacks.
- */
-export function wireNode(options: NodeOptions): NodeComponents {
-  const { self, env, raft, log, store, links, levels } = options;
+/** The state and the services that depend on no other component. */
+function sharedState(options: NodeOptions) {
+  const { self, env, raft, log, store, links } = options;
   const map = new LocalMap(self, options.map, links);
   const replicas = new Map<GroupId, Replica>();
   const persists = new Map<GroupId, PersistQueue>();
@@ -68,7 +71,7 @@ export function wireNode(options: NodeOptions): NodeComponents {
   const replyMemory = new ReplyMemory(options.shardLimits?.replies);
   const admission = new AdmissionControl({ env, store }, options.admissionLimits, replyMemory);
   const numbers = new UniqueNumbers(self.bootCounter);
-  const base = {
+  return {
     self: self.id,
     name: self.name,
     env,
@@ -84,13 +87,23 @@ export function wireNode(options: NodeOptions): NodeComponents {
     numbers,
     largeRequests: options.largeRequests ?? LARGE_REQUEST_LIMITS,
   };
+}
 
+/**
+ * Constructs the components of a node, from the bottom up. Each component declares what it needs in an interface of its
+ * own, and is given everything that has been constructed before it. Calls in the other direction are callbacks.
+ */
+export function wireNode(options: NodeOptions): NodeComponents {
+  const { self, levels } = options;
+  const base = sharedState(options);
+  const { env, raft, map, replicas, warnings, admission } = base;
   const lookup = { shardOf: (slot: Slot) => map.shardOf(slot), replicaOf: (group: GroupId) => replicas.get(group) };
   const writeCosts = new WriteCosts({ env, admission, ...lookup });
   const progressCommand = createProgressCommand({ raft, ...lookup });
   const commandOf = (opcode: number): CommandSpec | undefined =>
     opcode === progressCommand.opcode ? progressCommand : options.commandOf(opcode);
   const onLeaderChange = (group: GroupId): void => {
+    coordinator.checkLeadership();
     requests.retry(group);
     // Clients are not admitted until the map records this start of the node, so do not wait for the periodic retry.
     if (group === META_GROUP && !map.isCurrent) mapChanges.retry();
@@ -101,7 +114,14 @@ export function wireNode(options: NodeOptions): NodeComponents {
   const upgrade = new Upgrade(base, levels);
   const hints = new LeaderHints({ ...base, upgrade }, onLeaderChange);
   const leadership = new Leadership({ ...base, hints });
-  const requests: Requests = new Requests({ ...base, hints, upgrade }, commandOf, warnings);
+  const coordinator: Coordinator = new Coordinator({
+    ...base,
+    requests: () => requests,
+    scripts: () => host.scripts,
+    commandLimits: options.shardLimits?.command ?? COMMAND_LIMITS,
+    batchBytesMax: options.batchBytesMax ?? BATCH_BYTES_DEFAULT,
+  });
+  const requests: Requests = new Requests({ ...base, hints, upgrade, coordinator }, commandOf, warnings);
   const broadcast = new Broadcast(base);
   const mapChanges: MapChanges = new MapChanges(self, { ...base, hints, requests });
   const members = new MembershipController({
@@ -110,7 +130,18 @@ export function wireNode(options: NodeOptions): NodeComponents {
     upgrade,
     propose: (change, complete) => mapChanges.proposeMembers(change, complete),
   });
-  const cluster = { ...base, bootstrapBarrier, upgrade, hints, leadership, requests, broadcast, mapChanges, members };
+  const cluster = {
+    ...base,
+    bootstrapBarrier,
+    upgrade,
+    hints,
+    leadership,
+    coordinator,
+    requests,
+    broadcast,
+    mapChanges,
+    members,
+  };
   map.onChange((newer) => {
     options.onMap?.(newer);
     mapChanges.onMap();
@@ -119,7 +150,7 @@ export function wireNode(options: NodeOptions): NodeComponents {
 
   const raftEvents = new RaftEventRouter(base);
   const scheduler = new ReplicaScheduler(env);
-  const host = new ReplicaHost(options, { ...cluster, raftEvents, scheduler, commandOf, onLeaderChange });
+  const host: ReplicaHost = new ReplicaHost(options, { ...cluster, raftEvents, scheduler, commandOf, onLeaderChange });
   const reconciler = new ReplicaReconciler({ ...cluster, host });
   const coordinatorSetup = new CoordinatorSetup(cluster);
   const loop = new EventLoop({ ...cluster, raftEvents, scheduler, host, reconciler, coordinatorSetup });

@@ -9,6 +9,7 @@ import {
   type Slot,
 } from "../../base/index.ts";
 import { type FoundKey, newRow, type Row, type RowHead } from "../../storage/store/index.ts";
+import { OverlayDatabases } from "./overlay-databases.ts";
 import { OverlayPages } from "./overlay-pages.ts";
 import { slotFor } from "./slots.ts";
 import type { CommandContext, RowChange, Scripts, TransactionRows } from "./types.ts";
@@ -36,6 +37,7 @@ export class Overlay implements TransactionRows {
   readonly version: number;
   readonly level: Level;
   readonly pages: OverlayPages;
+  readonly databases: OverlayDatabases | undefined;
   readonly #under: CommandContext;
   readonly mutablePayloads: Set<Uint8Array> = new Set();
   /** Indexed by `#nameOf`. */
@@ -55,6 +57,19 @@ export class Overlay implements TransactionRows {
     this.version = under.version;
     this.level = under.level;
     this.pages = new OverlayPages(under);
+    this.databases = under.databases && new OverlayDatabases(under, (database) => this.#discard(database));
+  }
+
+  #discard(database: number): void {
+    for (const [name, { slot }] of this.#changes) if (databaseOf(slot) === database) this.#changes.delete(name);
+  }
+
+  #isFlushed(slot: Slot): boolean {
+    return this.databases?.isFlushed(slot) === true;
+  }
+
+  referToCoordinator(): boolean {
+    return this.#under.referToCoordinator?.() === true;
   }
 
   /**
@@ -72,14 +87,15 @@ export class Overlay implements TransactionRows {
 
   get(slot: Slot, key: Uint8Array, toChange = false): Row | null | undefined {
     const changed = this.#changes.get(this.#nameOf(slot, key));
-    if (changed === undefined) return this.#under.get(slot, key);
+    if (changed === undefined) return this.#isFlushed(slot) ? null : this.#under.get(slot, key);
     if (changed.row !== null && !toChange) this.mutablePayloads.delete(changed.row.payload);
     return changed.row;
   }
 
   head(slot: Slot, key: Uint8Array): RowHead | null | undefined {
     const changed = this.#changes.get(this.#nameOf(slot, key));
-    return changed === undefined ? this.#under.head(slot, key) : changed.row;
+    if (changed !== undefined) return changed.row;
+    return this.#isFlushed(slot) ? null : this.#under.head(slot, key);
   }
 
   accessCountOf(): undefined {
@@ -88,7 +104,7 @@ export class Overlay implements TransactionRows {
 
   exists(slot: Slot, key: Uint8Array): boolean | undefined {
     const changed = this.#changes.get(this.#nameOf(slot, key));
-    return changed === undefined ? this.#under.exists(slot, key) : changed.row !== null;
+    return changed === undefined ? !this.#isFlushed(slot) && this.#under.exists(slot, key) : changed.row !== null;
   }
 
   put(slot: Slot, key: Uint8Array, row: Row): void {
@@ -134,7 +150,7 @@ export class Overlay implements TransactionRows {
   }
 
   slotIn(database: number, slot: Slot): Slot {
-    return this.#under.slotIn(database, slot);
+    return (this.databases ?? this.#under).slotIn(database, slot);
   }
 
   lastSwapOf(slot: Slot): number {
@@ -147,7 +163,8 @@ export class Overlay implements TransactionRows {
 
   lengthOf(slot: Slot, key: Uint8Array): number | undefined {
     const changed = this.#changes.get(this.#nameOf(slot, key));
-    return changed === undefined ? this.#under.lengthOf(slot, key) : (changed.row?.payload.length ?? 0);
+    if (changed !== undefined) return changed.row?.payload.length ?? 0;
+    return this.#isFlushed(slot) ? 0 : this.#under.lengthOf(slot, key);
   }
 
   charge(bytes: number): boolean {
@@ -167,7 +184,7 @@ export class Overlay implements TransactionRows {
   }
 
   keysOf(slot: Slot): readonly FoundKey[] | undefined {
-    const under = this.#under.keysOf(slot);
+    const under = this.#isFlushed(slot) ? [] : this.#under.keysOf(slot);
     const changes = this.#changesIn(databaseOf(slot));
     if (under === undefined || changes.length === 0) return under;
     const changed = new Set(changes.map(({ key }) => this.latin1(key)));
@@ -180,9 +197,10 @@ export class Overlay implements TransactionRows {
   }
 
   keyCount(slot: Slot): number | undefined {
-    let count = this.#under.keyCount(slot);
+    const isFlushed = this.#isFlushed(slot);
+    let count = isFlushed ? 0 : this.#under.keyCount(slot);
     for (const { slot: at, key, row } of this.#changesIn(databaseOf(slot))) {
-      const before = this.#under.exists(at, key);
+      const before = !isFlushed && this.#under.exists(at, key);
       if (count === undefined || before === undefined) return undefined;
       count += (row === null ? 0 : 1) - (before ? 1 : 0);
     }
@@ -201,6 +219,7 @@ export class Overlay implements TransactionRows {
     const changes = [...this.#changes.values()];
     // The overlay of an enclosing transaction charges the changes again.
     this.chargeBuffered(-this.#chargedBytes - this.pages.bytes);
+    if (this.#under.databases !== undefined) this.databases?.commit(this.#under.databases);
     this.pages.commit(changes);
     this.#under.change(changes);
   }

@@ -116,6 +116,13 @@ export interface RowEdit {
   applyInPlace(buffer: Uint8Array): void;
 }
 
+/** Changes to whole databases, which have the numbers that clients use. */
+export interface DatabaseChanges {
+  /** Deletes all keys of one database, or of all if `database` is undefined. */
+  flush(database: number | undefined): void;
+  swap(one: number, other: number): void;
+}
+
 /** A handler's view of its shard. Handlers run synchronously, one at a time. */
 export interface CommandContext {
   /** The log time, which is the same on every replica. Handlers must never read a clock. */
@@ -193,6 +200,13 @@ export interface CommandContext {
   /** The remaining budget of `charge`. */
   readonly workLeft: number;
   readonly scripts: Scripts;
+  /** Only the coordinator has this, because it can lock all shards. */
+  readonly databases?: DatabaseChanges | undefined;
+  /**
+   * Ends the command without effect, so that its node sends it to the coordinator. If this returns true, the handler
+   * must return `NOT_RESIDENT`. It returns false below level 3, where there is no coordinator.
+   */
+  referToCoordinator?(): boolean;
   readonly slices?: TransactionSlices | undefined;
   /**
    * Returns all keys that this shard has in the slot's database, in the same order on every replica. Only writes may

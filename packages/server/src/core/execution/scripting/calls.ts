@@ -8,7 +8,9 @@ import {
   LEVEL_3,
   type Level,
   requestLimitsAt,
+  SLOT_COUNT,
   type Slot,
+  slot as toSlot,
   u32At,
   VALUE_BYTES_MAX,
 } from "../../base/index.ts";
@@ -23,6 +25,7 @@ import {
   databaseNamed,
   type ErrorReply,
   err,
+  isCrossSlotError,
   isWrite,
   NIL,
   NOT_RESIDENT,
@@ -37,7 +40,7 @@ import {
 } from "../commands/index.ts";
 import { ReplyWriter } from "../resp/index.ts";
 import type { LuaInstance } from "./instance.ts";
-import { runKeyspaceCommand } from "./keyspace-commands.ts";
+import { KEYSPACE_COMMANDS, runKeyspaceCommand } from "./keyspace-commands.ts";
 import {
   CALL_WORK_BYTES,
   INSTRUCTION_WORK_BYTES,
@@ -93,10 +96,14 @@ export interface Run {
 export class Calls implements Commands {
   effects: Effect[] = [];
   /**
-   * The number of calls that needed rows that were not in memory. Such calls return nil, and the run continues
-   * speculatively, without effect.
+   * The number of calls that needed rows that were not in memory. The run continues speculatively, without effect.
    */
   missed = 0;
+  /**
+   * The latest reply of each command in this run. A call that misses its rows returns that, or else nil. A loop that
+   * would fail on nil then goes on, and finds the rows of its further steps.
+   */
+  readonly #lastReplies: Map<CommandSpec, Reply> = new Map();
   #current: Run | undefined;
   /** The run's slot, in the currently selected database. */
   #slot!: Slot;
@@ -111,6 +118,7 @@ export class Calls implements Commands {
   /** Releases the run's buffered writes and its instance, which can be large. */
   end(): void {
     this.#current = undefined;
+    this.#lastReplies.clear();
   }
 
   begin(run: Run, budget: number): void {
@@ -187,15 +195,23 @@ export class Calls implements Commands {
   #executeOnShard(spec: CommandSpec, name: Uint8Array, args: readonly Uint8Array[]): Reply {
     const { shardOf, context } = this.#run;
     const at = validateCommand(spec, args, shardOf, context.level);
-    if (typeof at !== "number") return at;
+    if (typeof at !== "number") return isCrossSlotError(at) ? this.#referToCoordinator(at) : at;
     if (spec.family === "stream" && spec.blocks?.(args) !== undefined) return blockOption(name);
-    if (shardOf(at) !== shardOf(this.#slot)) return NOT_LOCAL;
+    if (shardOf(at) !== shardOf(this.#slot)) return this.#referToCoordinator(NOT_LOCAL);
     assert(spec.run !== undefined, "a command with an opcode runs on a shard");
     const reply = spec.run(context, inDatabase(databaseOf(this.#slot), at), args);
-    return reply === NOT_RESIDENT ? this.#miss() : reply;
+    if (reply === NOT_RESIDENT) return this.#miss(this.#lastReplies.get(spec));
+    this.#lastReplies.set(spec, reply);
+    return reply;
   }
 
-  #miss(): Reply {
+  /** Abandons the run, because it needs other shards. Below level 3 the script gets `otherwise` as the call's reply. */
+  #referToCoordinator<Result>(otherwise: Result): Result {
+    if (this.#run.context.referToCoordinator?.() === true) throw ABANDONED;
+    return otherwise;
+  }
+
+  #miss(standIn: Reply = NIL): Reply {
     const { instance, context } = this.#run;
     // Abandon the run if it has exceeded a limit or has found enough missing rows for one fetch.
     this.missed += 1;
@@ -204,7 +220,7 @@ export class Calls implements Commands {
       this.#budget = SPECULATIVE_INSTRUCTIONS_MAX;
       instance.budget = SPECULATIVE_INSTRUCTIONS_MAX;
     }
-    return NIL;
+    return standIn;
   }
 
   /**
@@ -212,7 +228,8 @@ export class Calls implements Commands {
    * the shard, never on the node.
    */
   #executeWithoutOpcode({ name }: CommandSpec, args: readonly Uint8Array[]): Reply {
-    const { context, isRead } = this.#run;
+    const { context, isRead, shardOf } = this.#run;
+    if (KEYSPACE_COMMANDS.has(name) && (isRead || hasOtherShards(shardOf))) this.#referToCoordinator(undefined);
     const keyspaceReply = runKeyspaceCommand(name, context, this.#slot, args, isRead);
     if (keyspaceReply !== undefined) return keyspaceReply === NOT_RESIDENT ? this.#miss() : keyspaceReply;
     const [first, second] = args;
@@ -272,6 +289,9 @@ const isTooLargeToPublish = ([channel, message]: readonly Uint8Array[]): boolean
 const TOO_LARGE_TO_PUBLISH = err(
   `the name of a channel may have ${CHANNEL_BYTES_MAX} bytes, and a message ${VALUE_BYTES_MAX}; nothing was published`,
 );
+
+/** Every shard owns one range of slots. */
+export const hasOtherShards = (shardOf: ShardOf): boolean => shardOf(toSlot(0)) !== shardOf(toSlot(SLOT_COUNT - 1));
 
 const isPublish = ({ name }: CommandSpec): boolean => name === "publish" || name === "spublish";
 

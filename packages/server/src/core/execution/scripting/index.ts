@@ -15,5 +15,5 @@
  */
 export type { Effect } from "./calls.ts";
 export { ScriptEngine } from "./engine.ts";
-export { type ScriptDependencies, type ScriptProgress, ShardScripts } from "./shard-scripts.ts";
-export { ScriptTexts } from "./texts.ts";
+export { NO_SCRIPT, type ScriptDependencies, type ScriptProgress, ShardScripts } from "./shard-scripts.ts";
+export { type ScriptSources, ScriptTexts } from "./texts.ts";

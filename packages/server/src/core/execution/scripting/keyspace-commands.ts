@@ -43,9 +43,11 @@ type Result = Reply | typeof NOT_RESIDENT;
 type Args = readonly Uint8Array[];
 type Keys = NonNullable<ReturnType<CommandContext["keysOf"]>>;
 
+export const KEYSPACE_COMMANDS: ReadonlySet<string> = new Set(["dbsize", "keys", "scan", "randomkey"]);
+
 /**
- * Runs DBSIZE, KEYS, SCAN or RANDOMKEY for a script, and returns undefined for any other command. A script sees only
- * the keys of its own shard, as it sees only those of its own node in Redis Cluster. `slot` selects the database.
+ * Runs one of `KEYSPACE_COMMANDS` for a script, and returns undefined for any other command. `slot` selects the
+ * database. Below level 3 a script sees only the keys of its own shard.
  */
 export function runKeyspaceCommand(
   name: string,

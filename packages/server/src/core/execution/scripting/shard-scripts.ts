@@ -16,14 +16,14 @@ import {
   type ShardOf,
   withScriptCalls,
 } from "../commands/index.ts";
-import { ABANDONED, Calls, type Effect } from "./calls.ts";
+import { ABANDONED, Calls, type Effect, hasOtherShards } from "./calls.ts";
 import type { ScriptEngine } from "./engine.ts";
 import { INSTRUCTION_WORK_BYTES, SCRIPT_TEXTS_BYTES_MAX } from "./limits.ts";
 import { replyOf } from "./reply-parser.ts";
 import type { Compiled } from "./runtime.ts";
-import type { ScriptTexts } from "./texts.ts";
+import type { ScriptSources } from "./texts.ts";
 
-const NO_SCRIPT = errorReply("NOSCRIPT", "No matching script. Please use EVAL.");
+export const NO_SCRIPT: Reply = errorReply("NOSCRIPT", "No matching script. Please use EVAL.");
 const DECLARES_WRITES = err("Can not execute a script with write flag using *_ro command.");
 const SCRIPTS_FULL = err(
   `the shard's scripts exceed ${SCRIPT_TEXTS_BYTES_MAX} bytes: SCRIPT FLUSH drops those that nobody uses any more`,
@@ -67,7 +67,7 @@ export interface ScriptProgress {
 /** Runs the scripts of one shard, on behalf of the command that is currently being applied or read. */
 export class ShardScripts implements Scripts {
   readonly #dependencies: Omit<ScriptDependencies, "onEffect"> | undefined;
-  readonly #texts: ScriptTexts;
+  readonly #texts: ScriptSources;
   readonly #calls: Calls = new Calls();
   /** True if the command is a read outside the log. A read may use scripts that are not in the replicated state. */
   #isRead = false;
@@ -80,7 +80,7 @@ export class ShardScripts implements Scripts {
   /** Caches the user whose ACL rules were parsed last. */
   #user: User | undefined;
 
-  constructor(dependencies: Omit<ScriptDependencies, "onEffect"> | undefined, texts: ScriptTexts) {
+  constructor(dependencies: Omit<ScriptDependencies, "onEffect"> | undefined, texts: ScriptSources) {
     this.#dependencies = dependencies;
     this.#texts = texts;
   }
@@ -142,6 +142,9 @@ export class ShardScripts implements Scripts {
   run(context: CommandContext, slot: Slot, call: ScriptCall): Reply | typeof NOT_RESIDENT {
     this.#runs += 1;
     const script = call.bySha ? this.#findBySha(call.script, context) : this.#compile(call.script, context.level);
+    // Another shard may have the script.
+    const isElsewhere = script === NO_SCRIPT && hasOtherShards(this.#lua().shardOf);
+    if (isElsewhere && context.referToCoordinator?.() === true) return NOT_RESIDENT;
     if ("type" in script) return script;
     const { declared, noWrites } = script.shebang;
     if (call.readOnly && declared && !noWrites) return DECLARES_WRITES;

@@ -16,6 +16,9 @@ interface Text {
   readonly number: number;
 }
 
+/** What running and loading scripts needs of their storage. */
+export type ScriptSources = Pick<ScriptTexts, "get" | "used" | "pin" | "pinnedAfter" | "clear">;
+
 /**
  * The sources of a shard's scripts, by SHA-1. They are replicated state, so a script that one client has loaded is
  * available to all clients under any leader, and all replicas evict the same scripts.
@@ -38,12 +41,17 @@ export class ScriptTexts {
     return (this.#pinned.get(sha) ?? this.#evictable.get(sha))?.bytes;
   }
 
+  /** The bytes of scripts that `pin` still accepts. */
+  get pinnableBytes(): number {
+    let left = SCRIPT_TEXTS_BYTES_MAX;
+    for (const text of this.#pinned.values()) left -= text.bytes.length;
+    return left;
+  }
+
   /** Stores a script until `clear`. Returns false if the pinned scripts would exceed their size limit. */
   pin(sha: string, bytes: Uint8Array): boolean {
     if (this.#pinned.has(sha)) return true;
-    let pinnedBytes = bytes.length;
-    for (const text of this.#pinned.values()) pinnedBytes += text.bytes.length;
-    if (pinnedBytes > SCRIPT_TEXTS_BYTES_MAX) return false;
+    if (bytes.length > this.pinnableBytes) return false;
     this.#remove(sha);
     this.#add(sha, { bytes: bytes.slice(), pinned: true, number: 0 });
     this.#evict();

@@ -196,6 +196,7 @@ export class ClientSessions {
       encodeReply(this.#scratch, NOT_KEPT);
     }
     const bytes = this.#scratch.copy();
+    this.#changed.add(id);
     session.replies ??= new Map();
     session.replies.set(sequence, bytes);
     session.replyBytes += bytes.length;

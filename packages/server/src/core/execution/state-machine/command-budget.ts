@@ -23,8 +23,8 @@ export class CommandBudget {
   large: Set<string> = new Set();
   readonly latin1: (bytes: Uint8Array) => string;
   readonly meter: WorkMeter;
-  /** The format level that the limits belong to. */
-  #level: Level = LEVEL_1;
+  /** The format level of the shard, which the limits belong to. */
+  protected shardLevel: Level = LEVEL_1;
   /** Once `valuesLeft` is below this, small rows and pages are added to `large` too. */
   #rememberBelow = 0;
   #rowsGranted = 0;
@@ -44,7 +44,7 @@ export class CommandBudget {
     this.#rowsGranted = rowsMax;
     this.#workGranted = workBytesMax;
     if (this.large.size > 0) this.large = new Set();
-    this.#level = level;
+    this.shardLevel = level;
     this.#rememberBelow = level < LEVEL_3 ? Number.NEGATIVE_INFINITY : valuesBytesMax * (1 - UNREMEMBERED_SHARE);
   }
 
@@ -68,7 +68,7 @@ export class CommandBudget {
 
   /** The reply to a command that is not within its limits. */
   protected get limitError(): Reply {
-    return limitError(this.#level, this.valuesLeft < 0 ? "values" : "work");
+    return limitError(this.shardLevel, this.valuesLeft < 0 ? "values" : "work");
   }
 
   charge(bytes: number): boolean {
@@ -79,7 +79,7 @@ export class CommandBudget {
 
   chargeBuffered(bytes: number): void {
     // An exceeded limit stays exceeded, even if the command then frees memory.
-    if (this.#level >= LEVEL_3 && this.valuesLeft >= 0) this.valuesLeft -= bytes;
+    if (this.shardLevel >= LEVEL_3 && this.valuesLeft >= 0) this.valuesLeft -= bytes;
   }
 
   protected chargeRow(): boolean {
@@ -105,7 +105,7 @@ export class CommandBudget {
     this.chargeRow();
     // A long page is an overflow page, which counts only as a value.
     if (bytes > 2 * HEAD_VALUE_BYTES_MAX) return this.chargeValue(name, bytes) && this.rowsLeft >= 0;
-    if (this.#level >= LEVEL_3) {
+    if (this.shardLevel >= LEVEL_3) {
       const before = this.valuesLeft;
       this.chargeValue(name, bytes);
       return this.charge(this.valuesLeft < before ? bytes : PAGE_REVISIT_WORK_BYTES);

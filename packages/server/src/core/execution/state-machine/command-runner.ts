@@ -2,9 +2,9 @@ import { assert, type Index, LEVEL_1 } from "../../base/index.ts";
 import { type CommandSpec, NOT_RESIDENT, type Reply, VALUES_TOO_LARGE } from "../commands/index.ts";
 import { PLACES } from "./applied.ts";
 import { NO_LIMITS } from "./command-limits.ts";
+import type { CommandState } from "./command-state.ts";
 import type { CommandView } from "./entry.ts";
 import { Level1Check } from "./level-1/check.ts";
-import type { CommandState } from "./shard-reader.ts";
 import { TransactionSlicer } from "./sliced-transaction.ts";
 
 export type RunnableSpec = CommandSpec & Required<Pick<CommandSpec, "run">>;
@@ -36,6 +36,7 @@ export class CommandRunner {
     context.version = index * PLACES + position;
     context.seed = (index * PLACES + position) | 0;
     context.begin(limits);
+    context.locks = this.#state.participant.held;
     context.pages.isReplySelfContained = spec.isReplySelfContained === true;
     scripts.begin(false);
     const { args } = command;

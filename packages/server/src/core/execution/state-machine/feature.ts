@@ -9,6 +9,7 @@ import type { KeyCounts } from "./counts.ts";
 import type { CommandView } from "./entry.ts";
 import type { ShardOperation } from "./opcodes.ts";
 import type { RowContext } from "./row-context.ts";
+import { type ParticipantState } from "./two-phase/participant-state.ts";
 
 /**
  * A replicated feature of a shard. It brings its own log operations, stored state, check before commands and leader
@@ -55,6 +56,7 @@ export interface ShardState {
   readonly counts: KeyCounts;
   readonly context: RowContext;
   readonly limits: CommandLimits;
+  readonly participant: ParticipantState;
 }
 
 /** Background work of a shard's leader. A job changes the state only by proposing log operations. */

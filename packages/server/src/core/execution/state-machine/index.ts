@@ -35,6 +35,7 @@ export {
 } from "./client-sessions.ts";
 export { COMMAND_LIMITS, type CommandLimits } from "./command-limits.ts";
 export { assembledBytesOf, CommandSplitter, decodeAssembledCommand, decodeCommandPart } from "./command-parts.ts";
+export { Databases } from "./databases.ts";
 export {
   CHAIN_MAX,
   type CommandOrigin,
@@ -53,14 +54,21 @@ export {
   slotField,
 } from "./entry.ts";
 export { InternalRequest, type JobServices, type LeaderJob } from "./feature.ts";
+export type { Decisions } from "./features/decisions.ts";
 export {
   ANNOUNCE,
   CLIENT_SESSION_CLOSE,
   CLIENT_SESSION_OPEN,
+  DECIDE,
+  FETCH,
+  FINISH,
   FLUSH,
+  LOCK,
   MAP_VERSION,
   MEMBERS,
   operationTraits,
+  PREPARE,
+  PREPARE_GROWING,
   RAISE_LEVEL,
   REFUSE,
   RELEASE_REPLY,
@@ -97,10 +105,11 @@ export { KeylessStateMachine } from "./keyless-state-machine.ts";
 export { KeyspaceStatistics } from "./keyspace-statistics.ts";
 export { decodeLevel, encodeLevel, LevelState } from "./level-state.ts";
 export { newShardRows } from "./new-shard.ts";
-export { isKeyRead, Opcode } from "./opcodes.ts";
+export { isClientCommand, isFromCoordinator, isKeyRead, Opcode } from "./opcodes.ts";
 export { decodeReply, encodeReply } from "./reply.ts";
 export { piecesOf, ReplyAssembler } from "./reply-pieces.ts";
 export type { Restarts } from "./restarts.ts";
+export { RowContext } from "./row-context.ts";
 export {
   SESSION_ERROR,
   SESSION_LIMITS,
@@ -108,7 +117,19 @@ export {
   type SessionLimits,
   Sessions,
 } from "./sessions.ts";
+export { type CommandKeyspace, type PageBudget, pageNumberOf, ShardPages, valueIdOfPage } from "./shard-pages.ts";
 export { ShardStateMachine } from "./shard-state-machine.ts";
 export { SlicedRead, SlicedTransaction } from "./sliced-transaction.ts";
+export {
+  ScriptAction,
+  type ScriptChange,
+  type SessionReply,
+  type ShardChanges,
+  type ValueChange,
+} from "./two-phase/changes.ts";
+export * from "./two-phase/fetch-format.ts";
+export type { HeldBatch } from "./two-phase/held-batch.ts";
+export * from "./two-phase/operations.ts";
+export { type BatchId, compareBatchIds, type SlotKey } from "./two-phase/wire.ts";
 export { type DatabaseKeys, type ReplySink, type ShardLimits, type StateMachine } from "./types.ts";
 export { keptAfter, putVoteOnlyRows, VoteOnlyStateMachine } from "./vote-only-state-machine.ts";

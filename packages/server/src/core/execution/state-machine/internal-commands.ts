@@ -41,6 +41,12 @@ export const COLLECT_PAGES: CommandSpec = internal("pages.collect", Opcode.colle
 export const SWAP: CommandSpec = internal("swap", Opcode.swap, 0, 2);
 export const FLUSH: CommandSpec = internal("flush", Opcode.flush);
 export const DROP_STAGED: CommandSpec = internal("staged.drop", Opcode.dropStaged, 0, 3);
+export const LOCK: CommandSpec = internal("batch.lock", Opcode.lock, 0, 3);
+export const PREPARE: CommandSpec = internal("batch.prepare", Opcode.prepare, 0, 3);
+export const PREPARE_GROWING: CommandSpec = { ...PREPARE, opcode: Opcode.prepareGrowing, flags: ["write", "denyoom"] };
+export const DECIDE: CommandSpec = internal("batch.decide", Opcode.decide, 0, 3);
+export const FINISH: CommandSpec = internal("batch.finish", Opcode.finish, 0, 3);
+export const FETCH: CommandSpec = { ...LOCK, name: "batch.fetch", opcode: Opcode.fetch, flags: ["readonly"] };
 
 /** The argument of EXPIRE_FIELDS that follows the key. */
 export function encodeFieldsMax(fields: number): Uint8Array {
@@ -67,6 +73,10 @@ interface OperationTraits {
 const LEADER_ONLY: OperationTraits = { hasKey: false, forwarded: () => undefined };
 const forwardable = (forwarded: OperationTraits["forwarded"]): OperationTraits => ({ hasKey: false, forwarded });
 
+/** The handler decodes the argument, and replies with an error if that is malformed. */
+const withOneArgument = (spec: CommandSpec): OperationTraits =>
+  forwardable((args) => (args.length === 1 ? spec : undefined));
+
 const isPairOfDatabases = ([pair, ...rest]: readonly Uint8Array[]): boolean =>
   pair?.length === 2 && rest.length === 0 && pair.every((database) => database < DATABASES);
 
@@ -82,6 +92,11 @@ const TRAITS: Readonly<Record<ShardOperation, OperationTraits>> = {
   swap: forwardable((args) => (isPairOfDatabases(args) ? SWAP : undefined)),
   expireKey: { ...LEADER_ONLY, hasKey: true },
   expireFields: { ...LEADER_ONLY, hasKey: true },
+  lock: withOneArgument(LOCK),
+  prepare: withOneArgument(PREPARE),
+  prepareGrowing: withOneArgument(PREPARE_GROWING),
+  finish: withOneArgument(FINISH),
+  decide: LEADER_ONLY,
   time: LEADER_ONLY,
   refuse: LEADER_ONLY,
   level: LEADER_ONLY,

@@ -29,6 +29,7 @@ export abstract class KeylessStateMachine implements StateMachine {
     run: (spec) => this.read(spec),
     missing: [],
     stopped: false,
+    locked: false,
     undecided: false,
     commit: () => undefined,
     changedSince: () => false,

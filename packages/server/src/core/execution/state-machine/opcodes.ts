@@ -45,6 +45,16 @@ export const ShardOpcode = {
   takeReply: 0xff28,
   /** Drops such a reply, because it has been received. */
   releaseReply: 0xff29,
+  /** Locks keys, or the whole shard, for a batch of the coordinator. */
+  lock: 0xff30,
+  /** Validates and locks what a batch has read, stores its changes, and replies with the shard's vote. */
+  prepare: 0xff31,
+  /** The same for a batch that may need more disk space. */
+  prepareGrowing: 0xff32,
+  /** Commits a batch. Only the coordinator's group has this operation in its log. */
+  decide: 0xff33,
+  /** Applies or discards a batch, and releases its locks. */
+  finish: 0xff34,
 } as const;
 
 export type ShardOperation = keyof typeof ShardOpcode;
@@ -65,6 +75,8 @@ const OtherOpcode = {
   replicationProgress: 0xff06,
   /** Asks the meta group for the version of the cluster map. */
   mapVersion: 0xff0d,
+  /** Fetches rows, pages and scripts for the coordinator. */
+  fetch: 0xff35,
   // Reads about the keys of a shard (`key-reads.ts`).
   keyPage: 0xff11,
   shardKeys: 0xff12,
@@ -77,3 +89,11 @@ export const Opcode: typeof ShardOpcode & typeof OtherOpcode = { ...ShardOpcode,
 
 /** Whether the opcode is one of the reads in `key-reads.ts`. */
 export const isKeyRead = (opcode: number): boolean => opcode >= Opcode.keyPage && opcode <= Opcode.keyWait;
+
+export const isClientCommand = (opcode: number): boolean => opcode < FIRST_INTERNAL_OPCODE;
+
+/**
+ * Whether the opcode is one that the coordinator sends to the shards. These messages are idempotent, and must never
+ * wait behind clients' requests, which may in turn wait for them.
+ */
+export const isFromCoordinator = (opcode: number): boolean => opcode >= Opcode.lock && opcode <= Opcode.fetch;

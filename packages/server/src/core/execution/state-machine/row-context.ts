@@ -13,7 +13,6 @@ import type { Env } from "../../env/index.ts";
 import { exclusiveIdOf, hasLegacyId, idOf, nextExpiryOf, valuePages } from "../../storage/btree/index.ts";
 import {
   type FoundKey,
-  type Keyspace,
   NEVER_MS,
   NO_ROW,
   newRow,
@@ -25,7 +24,9 @@ import {
 import { ROW_WORK_BYTES, WorkMeter } from "../admission/index.ts";
 import {
   type CommandContext,
+  type DatabaseChanges,
   err,
+  NEEDS_COORDINATOR,
   NOT_RESIDENT,
   type Reply,
   type RowChange,
@@ -38,8 +39,9 @@ import type { CommandLimits } from "./command-limits.ts";
 import type { KeyCounts } from "./counts.ts";
 import type { Databases } from "./databases.ts";
 import type { KeyWatch } from "./key-watch.ts";
-import { type PageBudget, ShardPages } from "./shard-pages.ts";
+import { type CommandKeyspace, type PageBudget, ShardPages } from "./shard-pages.ts";
 import type { SlicedContext, SlicedTransaction } from "./sliced-transaction.ts";
+import { type LockCheck } from "./two-phase/held-batch.ts";
 
 /**
  * How many rows of unknown size a command fetches with their values at once. Of further rows it fetches the heads
@@ -50,6 +52,8 @@ const COMMAND_WHOLE_ROWS: number = COMMAND_VALUES_BYTES_MAX / VALUE_BYTES_MAX;
 const LOST_PAGE = err(
   "a key of this command has lost data, because release 0.2.0 let it share pages with another key; nothing was done. Delete the key or restore it from a backup. `sherd check --data` lists such keys.",
 );
+
+type Counts = Pick<KeyCounts, "change" | "changeExpiring" | "changeHashesWithTtls" | "keysIn">;
 
 /**
  * A command's view of the rows. It hides expired keys, maintains the key counts, records missing rows and charges the
@@ -77,14 +81,21 @@ export class RowContext extends CommandBudget implements CommandContext, PageBud
   readonly pages: ShardPages;
   /** The seed of the command's random numbers: its place for a write, and a number from the request for a read. */
   seed = 0;
-  readonly #keyspace: Keyspace;
-  readonly #counts: KeyCounts;
+  readonly #keyspace: CommandKeyspace;
+  readonly #counts: Counts;
   readonly #databases: Databases;
+  readonly databases: DatabaseChanges | undefined;
+  /** The locks of a batch of the coordinator. The caller sets them after `begin`. */
+  locks: LockCheck | undefined;
+  /** The command has seen a key or a field as expired. */
+  hasSeenExpiry = false;
   watch: KeyWatch | undefined;
   slices: SlicedTransaction | undefined;
   #logTimeMs = 0;
-  /** The command has met a value that names a page that does not exist. */
-  #hasLostPage = false;
+  /** The reply of a command that has been ended without effect for another reason than a limit. */
+  #failure: Reply | undefined;
+  /** During `install`, replaced values keep their pages. */
+  #isInstalling = false;
   /** The result of the last `get`. A command that changes a row has nearly always just read it. */
   #lastKey: Uint8Array | undefined = undefined;
   #lastSlot: Slot = 0 as Slot;
@@ -95,18 +106,19 @@ export class RowContext extends CommandBudget implements CommandContext, PageBud
 
   constructor(
     env: Env,
-    keyspace: Keyspace,
-    counts: KeyCounts,
+    keyspace: CommandKeyspace,
+    counts: Counts,
     databases: Databases,
     scripts: Scripts,
     meter: WorkMeter = new WorkMeter(),
+    createPages: (budget: PageBudget) => ShardPages = (budget) => new ShardPages(keyspace, budget),
   ) {
     super((bytes) => env.latin1(bytes), meter);
     this.#databases = databases;
     this.scripts = scripts;
     this.#keyspace = keyspace;
     this.#counts = counts;
-    this.pages = new ShardPages(keyspace, this);
+    this.pages = createPages(this);
   }
 
   slotIn(database: number, slot: Slot): Slot {
@@ -127,7 +139,9 @@ export class RowContext extends CommandBudget implements CommandContext, PageBud
   begin(limits: CommandLimits, level: Level = this.level): void {
     this.resetBudget(limits, level);
     this.undecided = false;
-    this.#hasLostPage = false;
+    this.#failure = undefined;
+    this.locks = undefined;
+    this.hasSeenExpiry = false;
     this.found = 0;
     this.missed = 0;
     this.#lastKey = undefined;
@@ -140,15 +154,15 @@ export class RowContext extends CommandBudget implements CommandContext, PageBud
   /** The result of a command that has returned NOT_RESIDENT. If no row is missing, the command has failed for good. */
   outcomeOfAbort(): Reply | typeof NOT_RESIDENT {
     if (this.missing.length > 0 || this.keysNeeded !== undefined) return NOT_RESIDENT;
-    if (this.#hasLostPage) return LOST_PAGE;
+    if (this.#failure !== undefined) return this.#failure;
     mark("state machine: command exceeds its limits");
     assert(!this.isWithinLimits, "a command whose rows are in memory completes or reaches a limit");
     return this.limitError;
   }
 
   get(given: Slot, key: Uint8Array): Row | null | undefined {
-    if (!this.chargeRow()) return undefined;
     const slot = slotFor(given, key);
+    if (!this.chargeRow() || this.#isLocked(slot, key)) return undefined;
     const row = this.#keyspace.get(slot, key, !this.pages.isReplySelfContained);
     this.#lastKey = key;
     this.#lastSlot = slot;
@@ -173,10 +187,23 @@ export class RowContext extends CommandBudget implements CommandContext, PageBud
     this.missing.push(need);
   }
 
-  /** The command ends in the same way as at a limit. */
   failOnLostPage(): void {
-    this.#hasLostPage = true;
+    this.#fail(LOST_PAGE);
+  }
+
+  referToCoordinator(): boolean {
+    if (this.shardLevel >= LEVEL_3) this.#fail(NEEDS_COORDINATOR);
+    return this.shardLevel >= LEVEL_3;
+  }
+
+  /** The command ends in the same way as at a limit. */
+  #fail(reply: Reply): void {
+    this.#failure ??= reply;
     this.valuesLeft = -1;
+  }
+
+  #isLocked(slot: Slot, key: Uint8Array): boolean {
+    return this.locks?.blocksKey(slot, key) === true && this.referToCoordinator();
   }
 
   /** An expired row needs no fetch of its value. */
@@ -198,8 +225,8 @@ export class RowContext extends CommandBudget implements CommandContext, PageBud
   }
 
   head(given: Slot, key: Uint8Array): RowHead | null | undefined {
-    if (!this.chargeRow()) return undefined;
     const slot = slotFor(given, key);
+    if (!this.chargeRow() || this.#isLocked(slot, key)) return undefined;
     const row = this.#keyspace.head(slot, key);
     if (row === undefined) {
       this.#missHead(slot, key);
@@ -219,13 +246,15 @@ export class RowContext extends CommandBudget implements CommandContext, PageBud
   }
 
   keysOf(slot: Slot): readonly FoundKey[] | undefined {
+    if (this.locks?.blocksKeyspace() === true && this.referToCoordinator()) return undefined;
     const database = databaseOf(slot);
     const keys = this.#counts.keysIn(database) === 0 ? [] : this.keyLists.get(database);
     if (keys === undefined) this.keysNeeded = database;
     return keys?.filter(({ expiresAtMs }) => this.isUnexpired(expiresAtMs));
   }
 
-  keyCount(slot: Slot): number {
+  keyCount(slot: Slot): number | undefined {
+    if (this.locks?.blocksKeyspace() === true && this.referToCoordinator()) return undefined;
     return this.#counts.keysIn(databaseOf(slot));
   }
 
@@ -234,8 +263,8 @@ export class RowContext extends CommandBudget implements CommandContext, PageBud
   }
 
   exists(given: Slot, key: Uint8Array): boolean | undefined {
-    if (!this.chargeRow()) return undefined;
     const slot = slotFor(given, key);
+    if (!this.chargeRow() || this.#isLocked(slot, key)) return undefined;
     const expiresAtMs = this.#keyspace.expiryOf(slot, key);
     if (expiresAtMs === undefined) {
       this.#missHead(slot, key);
@@ -250,6 +279,7 @@ export class RowContext extends CommandBudget implements CommandContext, PageBud
 
   isUnexpired(expiresAtMs: number): boolean {
     if (expiresAtMs === 0 || expiresAtMs > this.nowMs) return true;
+    this.hasSeenExpiry = true;
     if (expiresAtMs > this.#logTimeMs) this.undecided = true;
     return false;
   }
@@ -313,7 +343,7 @@ export class RowContext extends CommandBudget implements CommandContext, PageBud
     const payload = (before ?? this.#keyspace.get(slot, key, false))?.payload;
     assert(payload !== undefined, "a collection's head row is in memory when it is replaced or deleted");
     const id = idOf(payload);
-    if (id !== 0 && !this.#isStillReferenced(slot, key, payload, next))
+    if (id !== 0 && !this.#isInstalling && !this.#isStillReferenced(slot, key, payload, next))
       this.pages.unlink(slot, id, valuePages(payload));
     return nextExpiryOf(payload);
   }
@@ -404,6 +434,13 @@ export class RowContext extends CommandBudget implements CommandContext, PageBud
       else this.put(slot, key, row);
     }
     this.#retainedIds = undefined;
+  }
+
+  /** Like `change`, for the rows of a committed batch. The batch has already unlinked the pages of the replaced values. */
+  install(changes: readonly RowChange[]): void {
+    this.#isInstalling = true;
+    this.change(changes);
+    this.#isInstalling = false;
   }
 
   /** This charges nothing, because other replicas may have run the command in one time slice and never call it. */

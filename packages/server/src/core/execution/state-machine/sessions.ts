@@ -71,6 +71,8 @@ const firstKept = ({ last, replies }: Session): number => last + 1 - replies.len
 
 const refusal = (kind: SessionErrorKind, text: string): Reply => ({ type: "error", kind, text });
 
+const notOpen = (id: number): Reply => refusal(SESSION_ERROR.unknown, `session ${id} is not open here`);
+
 export class Sessions {
   /** The sessions in order of last use, oldest first. */
   readonly #sessions: Map<number, Session> = new Map();
@@ -107,11 +109,33 @@ export class Sessions {
     const session = this.#sessions.get(id);
     if (session === undefined) {
       mark("session: unknown");
-      return refusal(SESSION_ERROR.unknown, `session ${id} is not open here`);
+      return notOpen(id);
     }
     this.#touch(session, nowMs);
     this.#acknowledge(session, ackedBelow);
-    if (sequence > session.last + 1) {
+    return this.#replyWithoutRunning(session, sequence, 0, 0);
+  }
+
+  /** Like `admit`, but changes nothing. It assumes that the next `pending` commands of the session will have run. */
+  peek(id: number, sequence: number, ackedBelow: number, pending: number): Reply | undefined {
+    const session = this.#sessions.get(id);
+    if (session === undefined) return notOpen(id);
+    return this.#replyWithoutRunning(session, sequence, pending, Math.max(0, ackedBelow - firstKept(session)));
+  }
+
+  /** Stores the reply of a command that `peek` has let through. If the session has been dropped since, a retry learns that. */
+  record(id: number, sequence: number, ackedBelow: number, slot: Slot, reply: Reply, nowMs: number): void {
+    const session = this.#sessions.get(id);
+    if (session === undefined) return;
+    this.#touch(session, nowMs);
+    this.#acknowledge(session, ackedBelow);
+    this.store(id, sequence, slot, reply);
+  }
+
+  /** The first `acknowledged` stored replies do not count against the limits. */
+  #replyWithoutRunning(session: Session, sequence: number, pending: number, acknowledged: number): Reply | undefined {
+    const { id } = session;
+    if (sequence > session.last + pending + 1) {
       mark("session: gap");
       return refusal(SESSION_ERROR.gap, `command ${session.last + 1} of session ${id} is missing`);
     }
@@ -121,7 +145,9 @@ export class Sessions {
       if (stored !== undefined) return decodeReply(new ByteReader(stored.bytes));
       return refusal(SESSION_ERROR.acknowledged, `command ${sequence} of session ${id} was acknowledged`);
     }
-    if (session.replies.length >= this.#limits.repliesMax || session.replyBytes >= SESSION_REPLY_BYTES_MAX) {
+    let { replyBytes } = session;
+    for (let at = 0; at < acknowledged; at += 1) replyBytes -= session.replies[at]?.bytes.length ?? 0;
+    if (session.replies.length - acknowledged >= this.#limits.repliesMax || replyBytes >= SESSION_REPLY_BYTES_MAX) {
       return refusal(SESSION_ERROR.full, `session ${id} keeps ${session.replies.length} replies`);
     }
     return undefined;

@@ -15,7 +15,13 @@ import {
   type Slot,
   slot as toSlot,
 } from "../../base/index.ts";
-import { CLAIM_PAGE, type PageEdit, pagesBelow, type UnlinkedPage } from "../../storage/btree/index.ts";
+import {
+  CLAIM_PAGE,
+  FIRST_COORDINATOR_VALUE_ID,
+  type PageEdit,
+  pagesBelow,
+  type UnlinkedPage,
+} from "../../storage/btree/index.ts";
 import type { Keyspace, RowNeed } from "../../storage/store/index.ts";
 import type { CollectionPages } from "../commands/index.ts";
 import { RecentPages } from "./recent-pages.ts";
@@ -38,6 +44,24 @@ interface GcQueue {
 }
 
 const NO_SLOT = toSlot(0);
+
+/** What commands use of a keyspace. The coordinator implements it over the rows of all shards. */
+export type CommandKeyspace = Pick<
+  Keyspace,
+  | "get"
+  | "head"
+  | "kindOf"
+  | "expiryOf"
+  | "put"
+  | "delete"
+  | "page"
+  | "putPage"
+  | "editInPlace"
+  | "lastAddress"
+  | "setFieldExpiry"
+  | "accessCountOf"
+  | "system"
+>;
 
 /** Charges a command for the pages that it reads, and records those that are missing. */
 export interface PageBudget {
@@ -62,7 +86,7 @@ export interface PageBudget {
  * pages. All of this is replicated state, so a replica that installs a snapshot continues the garbage collection.
  */
 export class ShardPages implements CollectionPages {
-  readonly #keyspace: Keyspace;
+  readonly #keyspace: CommandKeyspace;
   readonly #budget: PageBudget;
   /** The sizes that apply from level 3 on. The simulator lowers them. */
   level3Paging: Paging = PAGING;
@@ -85,7 +109,7 @@ export class ShardPages implements CollectionPages {
   #firstExclusiveId: number = Number.POSITIVE_INFINITY;
   #isFirstExclusiveIdDirty = false;
 
-  constructor(keyspace: Keyspace, budget: PageBudget) {
+  constructor(keyspace: CommandKeyspace, budget: PageBudget) {
     this.#keyspace = keyspace;
     this.#budget = budget;
     const exclusive = keyspace.system(EXCLUSIVE_IDS_ROW);
@@ -126,7 +150,7 @@ export class ShardPages implements CollectionPages {
 
   /** Records that a page or a head row with this id is stored, so that `allocateValueId` never returns the id again. */
   consumeId(valueId: number): void {
-    if (valueId < this.#nextValueId) return;
+    if (valueId >= FIRST_COORDINATOR_VALUE_ID || valueId < this.#nextValueId) return;
     this.#nextValueId = valueId + 1;
     this.#isDirty = true;
   }
@@ -194,6 +218,11 @@ export class ShardPages implements CollectionPages {
   hasPage(slot: Slot, valueId: number, page: number): boolean | undefined {
     const bytes = this.#find(slot, this.#pageName(valueId, page), false);
     return bytes === undefined ? undefined : bytes !== null;
+  }
+
+  /** Returns a page for the coordinator, without charging for it. The bytes are valid until the page changes. */
+  storedPage(slot: Slot, valueId: number, page: number): Uint8Array | null | undefined {
+    return this.#find(slot, this.#pageName(valueId, page), false);
   }
 
   failOnLostPage(valueId: number): void {
@@ -351,6 +380,16 @@ export class ShardPages implements CollectionPages {
     return name;
   }
 }
+
+const bigEndian = (bytes: Uint8Array, from: number, to: number): number => {
+  let number = 0;
+  for (let at = from; at < to; at += 1) number = number * 256 + (bytes[at] as number);
+  return number;
+};
+
+/** These two take a page's name apart. */
+export const valueIdOfPage = (name: Uint8Array): number => bigEndian(name, 0, 6);
+export const pageNumberOf = (name: Uint8Array): number => bigEndian(name, 6, 10);
 
 function itemName(number: number): Uint8Array {
   const name = new Uint8Array(ITEM_NAME_BYTES);

@@ -1,31 +1,20 @@
 import { assert, type Index, LEVEL_NEWEST, type Slot } from "../../base/index.ts";
 import type { RowNeed } from "../../storage/store/index.ts";
 import { type CommandSpec, keysOf, NOT_RESIDENT, type Reply, slotFor, transactions } from "../commands/index.ts";
-import type { ScriptDependencies, ShardScripts } from "../scripting/index.ts";
 import { PLACES } from "./applied.ts";
-import type { Databases } from "./databases.ts";
-import type { ShardState } from "./feature.ts";
-import type { KeyspaceStatistics } from "./keyspace-statistics.ts";
-import type { LevelState } from "./level-state.ts";
-import type { Prefetcher } from "./prefetcher.ts";
+import { type CommandState } from "./command-state.ts";
+import { FETCH } from "./internal-commands.ts";
 import type { Restarts } from "./restarts.ts";
 import type { SlicedRead } from "./sliced-transaction.ts";
+import { FetchRun } from "./two-phase/fetch.ts";
+import { FETCH_CODEC } from "./two-phase/fetch-format.ts";
+import { withDecoded } from "./two-phase/handler.ts";
 import type { Read, StateReader } from "./types.ts";
-
-/** What commands need beyond the state that features see. */
-export interface CommandState extends ShardState {
-  readonly level: LevelState;
-  readonly databases: Databases;
-  readonly scripts: ShardScripts;
-  readonly onScriptEffect: ScriptDependencies["onEffect"] | undefined;
-  readonly statistics: KeyspaceStatistics;
-  readonly prefetcher: Prefetcher;
-  readonly newRestarts: () => Restarts;
-}
 
 /** Runs read-only commands on a shard's present state, outside the log. */
 export class ShardReader implements StateReader {
   stopped = false;
+  locked = false;
   readonly #state: CommandState;
 
   constructor(state: CommandState) {
@@ -53,13 +42,16 @@ export class ShardReader implements StateReader {
     seed: number,
     slices?: SlicedRead,
     restarts?: Restarts,
+    isLinearizable = false,
   ): Reply | typeof NOT_RESIDENT {
-    if (restarts === undefined) return this.#run(spec, slot, args, clockMs, workMax, seed, slices);
+    this.locked = false;
+    if (spec === FETCH) return this.#fetch(args[0] as Uint8Array);
+    if (restarts === undefined) return this.#run(spec, slot, args, clockMs, workMax, seed, slices, isLinearizable);
     const { keyspace, context } = this.#state;
     if (slices?.progress === undefined) restarts.beginRun();
     keyspace.waitForRows?.(restarts.waitIn(context));
     try {
-      return this.#run(spec, slot, args, clockMs, workMax, seed, slices);
+      return this.#run(spec, slot, args, clockMs, workMax, seed, slices, isLinearizable);
     } finally {
       keyspace.waitForRows?.(undefined);
     }
@@ -78,6 +70,7 @@ export class ShardReader implements StateReader {
     workMax: number,
     seed: number,
     slices: SlicedRead | undefined,
+    isLinearizable: boolean,
   ): Reply | typeof NOT_RESIDENT {
     assert(spec.run !== undefined, "a read is a command that runs on a shard");
     const { applied, context, limits, scripts, databases, level } = this.#state;
@@ -90,14 +83,29 @@ export class ShardReader implements StateReader {
     context.pages.isReplySelfContained = spec.isReplySelfContained === true;
     const isShort = workMax < context.limits.workBytesMax;
     if (isShort) context.shorten(workMax);
+    const locks = isLinearizable ? this.#state.participant.held?.reads.begin() : undefined;
+    context.locks = locks;
     context.slices = slices;
     scripts.begin(true);
     slices?.begin(context, scripts);
     const reply = spec.run(context, databases.storedSlotOf(slot), args);
+    if (locks?.mustWait(context.hasSeenExpiry) === true) {
+      this.locked = true;
+      this.stopped = false;
+      return NOT_RESIDENT;
+    }
     if (reply !== NOT_RESIDENT) return reply;
     if (slices?.isStopped === true) slices.end(scripts);
     this.stopped = slices?.isStopped ?? (isShort && context.valuesLeft >= 0 && !context.charge(0));
     return this.stopped ? reply : context.outcomeOfAbort();
+  }
+
+  #fetch(bytes: Uint8Array): Reply | typeof NOT_RESIDENT {
+    const { context, limits, scripts } = this.#state;
+    context.begin(limits);
+    scripts.begin(true);
+    this.stopped = false;
+    return withDecoded(FETCH_CODEC, bytes, (fetch) => new FetchRun(this.#state).run(fetch));
   }
 
   commit(): void {

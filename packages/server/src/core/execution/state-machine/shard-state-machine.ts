@@ -7,15 +7,18 @@ import { type ScriptDependencies, ScriptTexts, ShardScripts } from "../scripting
 import { AppliedState, PLACES } from "./applied.ts";
 import { COMMAND_LIMITS } from "./command-limits.ts";
 import { CommandRunner, type RunnableSpec } from "./command-runner.ts";
+import type { CommandState } from "./command-state.ts";
 import { KeyCounts } from "./counts.ts";
 import { Databases } from "./databases.ts";
 import { type CommandView, EntryDecoder } from "./entry.ts";
 import type { CommandGuard, JobReplica, JobServices, LeaderJob, OperationHandler, ShardFeature } from "./feature.ts";
 import { ChainFeature } from "./features/chains.ts";
 import { databaseFeature } from "./features/databases.ts";
+import { DecisionFeature, type Decisions } from "./features/decisions.ts";
 import { expiryFeature } from "./features/expiry.ts";
 import { formatLevelFeature } from "./features/format-level.ts";
 import { pageGcFeature } from "./features/page-gc.ts";
+import { ParticipantFeature } from "./features/participant.ts";
 import { SessionFeature } from "./features/sessions.ts";
 import { StagingFeature } from "./features/staging.ts";
 import { byOpcode } from "./internal-commands.ts";
@@ -28,7 +31,9 @@ import { Prefetcher } from "./prefetcher.ts";
 import { Restarts } from "./restarts.ts";
 import { RowContext } from "./row-context.ts";
 import { ShardKeyspace } from "./shard-keyspace.ts";
-import { type CommandState, ShardReader } from "./shard-reader.ts";
+import { ShardReader } from "./shard-reader.ts";
+import { HeldBatch } from "./two-phase/held-batch.ts";
+import { ParticipantState } from "./two-phase/participant-state.ts";
 import type { KeyspaceView, ReplySink, ShardLimits, StateMachine, StateReader } from "./types.ts";
 
 const NO_ROWS: readonly RowNeed[] = [];
@@ -39,6 +44,7 @@ type CommandOf = (opcode: number) => CommandSpec | undefined;
 interface Features {
   readonly all: readonly ShardFeature[];
   readonly sessions: SessionFeature;
+  readonly decisions: DecisionFeature;
   readonly staging: StagingFeature;
   readonly operationOf: (opcode: number) => OperationHandler | undefined;
 }
@@ -52,21 +58,26 @@ const mergedOperations = <Feature extends ShardFeature>(
   Object.assign({}, ...features.map(({ operations }) => operations));
 
 /** The list of a shard's features. It does not compile unless every operation in `ShardOpcode` has a handler. */
-function featuresOf(state: CommandState, texts: ScriptTexts, limits: ShardLimits): Features {
+function featuresOf(state: CommandState, limits: ShardLimits): Features {
+  const { texts } = state;
   const sessions = new SessionFeature(state, state.level, limits);
   const staging = new StagingFeature(state);
+  const participant = new ParticipantFeature(state, sessions);
+  const decisions = new DecisionFeature(state, sessions);
   const scripts: ShardFeature = { operations: {}, save: ({ put, remove }) => texts.writeChanges(put, remove) };
   const all = [
     sessions,
     new ChainFeature(state),
     formatLevelFeature(state, state.level),
-    databaseFeature(state, state.databases),
+    databaseFeature(state),
     expiryFeature(state),
     pageGcFeature(state),
     staging,
+    participant,
+    decisions,
     scripts,
   ] as const;
-  return { all, sessions, staging, operationOf: byOpcode(mergedOperations(all)) };
+  return { all, sessions, decisions, staging, operationOf: byOpcode(mergedOperations(all)) };
 }
 
 /**
@@ -120,7 +131,9 @@ export class ShardStateMachine implements StateMachine {
       databases,
       context: new RowContext(env, keyspace, counts, databases, scripts, dependencies?.meter),
       limits: limits.command ?? COMMAND_LIMITS,
+      participant: new ParticipantState(keyspace, (id) => new HeldBatch(id, databases, (bytes) => env.latin1(bytes))),
       scripts,
+      texts,
       onScriptEffect: dependencies?.onEffect,
       statistics,
       newRestarts: () => new Restarts(env, limits.waitFromWorkBytes),
@@ -129,7 +142,7 @@ export class ShardStateMachine implements StateMachine {
     if (limits.paging !== undefined) this.#state.context.pages.level3Paging = limits.paging;
     this.#commands = commands;
     this.#clockCheckBytes = limits.clockCheckBytes ?? APPLY_CLOCK_CHECK_BYTES;
-    this.#features = featuresOf(this.#state, texts, limits);
+    this.#features = featuresOf(this.#state, limits);
     this.#guards = this.#features.all.flatMap(({ guard }) => guard ?? []);
     this.#runner = new CommandRunner(this.#state, this.#clockCheckBytes);
     this.keyspace = new ShardKeyspace(keyspace, counts, databases);
@@ -138,6 +151,14 @@ export class ShardStateMachine implements StateMachine {
 
   get level(): Level {
     return this.#state.level.current;
+  }
+
+  get heldBatch(): HeldBatch | undefined {
+    return this.#state.participant.held;
+  }
+
+  get decisions(): Decisions {
+    return this.#features.decisions;
   }
 
   /** The number of open sessions. */

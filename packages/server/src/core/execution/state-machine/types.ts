@@ -7,10 +7,12 @@ import type { AppliedState } from "./applied.ts";
 import type { ClientSessionLimits } from "./client-sessions.ts";
 import type { CommandLimits } from "./command-limits.ts";
 import { type JobReplica, type JobServices, type LeaderJob } from "./feature.ts";
+import { type Decisions } from "./features/decisions.ts";
 import type { KeyWatch } from "./key-watch.ts";
 import type { Restarts } from "./restarts.ts";
 import type { SessionLimits } from "./sessions.ts";
 import type { SlicedRead } from "./sliced-transaction.ts";
+import { type HeldBatch } from "./two-phase/held-batch.ts";
 
 /** Overrides of the production limits. The simulator lowers them so that short runs reach them. */
 export interface ShardLimits {
@@ -75,7 +77,8 @@ export interface KeyspaceView {
 export interface StateReader {
   /**
    * Runs a read. Keys that have expired by log time or by `clockMs` are not seen. `seed` chooses random elements, and
-   * must be the same for every attempt. The result is NOT_RESIDENT if rows are `missing`, or if the read was `stopped`.
+   * must be the same for every attempt. The result is NOT_RESIDENT if rows are `missing`, or if the read was `stopped`
+   * or `locked`.
    */
   run(
     spec: CommandSpec,
@@ -86,7 +89,10 @@ export interface StateReader {
     seed: number,
     slices?: SlicedRead,
     restarts?: Restarts,
+    isLinearizable?: boolean,
   ): Reply | typeof NOT_RESIDENT;
+  /** The last read was linearizable and has met keys that `heldBatch` has locked. It must run again when that has finished. */
+  readonly locked: boolean;
   /** Call when the last read has missed rows, with the `restarts` of that run. Pass the result to its next run. */
   noteRestart?(restarts: Restarts | undefined): Restarts;
   /** The rows that the last read needs and that are not in memory. */
@@ -116,6 +122,10 @@ export interface StateMachine {
   readonly level: Level;
   readonly keyspace: KeyspaceView;
   readonly reads: StateReader;
+  /** The batch of the coordinator that holds locks in this shard. */
+  readonly heldBatch?: HeldBatch | undefined;
+  /** The commit records, which only the coordinator's group has any of. */
+  readonly decisions?: Decisions;
   /** The state has more than its system rows: keys, or pages that wait for garbage collection. */
   readonly hasRows: boolean;
   /**

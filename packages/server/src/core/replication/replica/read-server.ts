@@ -1,7 +1,15 @@
-import { CONNECTION_OUTPUT_BYTES_MAX, type GroupId, mark, type Slot, slot } from "../../base/index.ts";
+import { CONNECTION_OUTPUT_BYTES_MAX, type GroupId, mark, REQUEST_MS_MAX, type Slot, slot } from "../../base/index.ts";
 import type { ScheduledWork } from "../../execution/admission/index.ts";
-import { NOT_RESIDENT, REPLY_MEMORY_FULL, type Reply, replyBytes } from "../../execution/commands/index.ts";
-import { isKeyRead, type Restarts, SlicedRead, type StateMachine, TIME } from "../../execution/state-machine/index.ts";
+import { errorReply, NOT_RESIDENT, REPLY_MEMORY_FULL, type Reply, replyBytes } from "../../execution/commands/index.ts";
+import {
+  type HeldBatch,
+  isKeyRead,
+  Opcode,
+  type Restarts,
+  SlicedRead,
+  type StateMachine,
+  TIME,
+} from "../../execution/state-machine/index.ts";
 import { type Keyspace, type Pins, PREFETCH_KEYS_MAX } from "../../storage/store/index.ts";
 import { KeyReads } from "./key-reads.ts";
 import type { NodeServices, Request, Rerouted } from "./types.ts";
@@ -29,6 +37,11 @@ const FORWARDED_WAIT_MS = 1_500;
 /** The assumed size of a reply that was not built. Connections use it to decide how many reads to keep in flight. */
 const POSTPONED_READ_BYTES: number = CONNECTION_OUTPUT_BYTES_MAX / 128;
 
+const STILL_LOCKED: Reply = errorReply(
+  "CLUSTERDOWN",
+  "The keys are locked by a cross-shard batch, whose coordinator does not answer",
+);
+
 /** A read that may be served from the local state and has not been answered yet. */
 class PendingRead implements ScheduledWork {
   readonly read: Rerouted;
@@ -41,6 +54,8 @@ class PendingRead implements ScheduledWork {
   /** Once the read has met a key that expired only by the clock, it judges expiry by this time at most. */
   clockMs: number | undefined = undefined;
   pinned: Pins[] | undefined = undefined;
+  /** The last batch of the coordinator whose locks the read has waited for. */
+  batch: HeldBatch | undefined = undefined;
   restarts: Restarts | undefined = undefined;
   /**
    * The progress of a transaction that runs in time slices, and the applied place at which all its replies so far were
@@ -72,9 +87,10 @@ class PendingRead implements ScheduledWork {
 }
 
 /**
- * Serves reads from the local state. Four things can delay a read:
+ * Serves reads from the local state. These things can delay a read:
  * - Its reply is large, and the node's memory for large replies is full (`ReplyMemory`).
  * - It is expensive. It stops as soon as that shows, and waits for admission together with its client's later reads.
+ * - It has met keys that a batch of the coordinator has locked. It runs again when the batch has finished.
  * - Its rows are not in memory. They are fetched, and it runs again.
  * - It has met a key that expires between log time and the leader's clock. If it reported the key as gone, a later
  *   leader with a slower clock could show the key again. So an entry that advances log time is committed first.
@@ -92,6 +108,8 @@ export class ReadServer {
   #undecided: PendingRead[] = [];
   /** The reads whose entry has been applied. They run again between entries. */
   #decided: PendingRead[] = [];
+  /** The reads that wait for a batch of the coordinator, oldest first. */
+  #locked: PendingRead[] = [];
   /** The number of reads that wait for admission. */
   #waiting = 0;
   /** Together with the time, this gives each read its seed. */
@@ -108,7 +126,7 @@ export class ReadServer {
 
   /** The number of reads that wait for anything. */
   get open(): number {
-    return this.#fetching.size + this.#undecided.length + this.#decided.length + this.#waiting;
+    return this.#fetching.size + this.#undecided.length + this.#decided.length + this.#locked.length + this.#waiting;
   }
 
   /** `stale` reads accept the local state however old it is, and judge expiry by the local clock. */
@@ -155,6 +173,9 @@ export class ReadServer {
     this.#keyReads.waits.tick(nowMs);
     // A Set with constant insertions and deletions is rebuilt now and then (docs/inside/speed.md).
     if (this.#fetching.size > 0) this.#fetching = new Set(this.#fetching);
+    for (const serving of this.#takeLocked(({ read }) => nowMs - read.arrivedMs >= REQUEST_MS_MAX)) {
+      release(serving).request.complete(STILL_LOCKED);
+    }
     if (this.#waiting === 0) return;
     const late = this.#takeWaiting(({ read: { arrivedMs, request }, slices }) => {
       // A transaction that has begun will be answered soon.
@@ -169,8 +190,10 @@ export class ReadServer {
   /** Call this after entries have been applied. */
   resume(): void {
     this.#keyReads.waits.applied();
-    if (this.#decided.length === 0) return;
-    const decided = this.#decided;
+    const { heldBatch } = this.#replica.stateMachine;
+    const isUnlocked = this.#locked.length > 0 && this.#locked[0]?.batch !== heldBatch;
+    if (this.#decided.length === 0 && !isUnlocked) return;
+    const decided = this.#decided.concat(this.#takeLocked(({ batch }) => batch !== heldBatch));
     this.#decided = [];
     const nowMs = this.#nowMs();
     for (const serving of decided) this.#begin(serving, nowMs);
@@ -207,8 +230,14 @@ export class ReadServer {
     return taken;
   }
 
+  #takeLocked(which: (serving: PendingRead) => boolean): PendingRead[] {
+    const taken = this.#locked.filter(which);
+    if (taken.length > 0) this.#locked = this.#locked.filter((serving) => !which(serving));
+    return taken;
+  }
+
   #takeUndecided(): Rerouted[] {
-    const taken = this.#undecided.concat(this.#decided);
+    const taken = this.#undecided.concat(this.#decided, this.#locked.splice(0));
     this.#undecided = [];
     this.#decided = [];
     return taken.map((serving) => release(serving));
@@ -227,7 +256,18 @@ export class ReadServer {
     const { admission } = this.#node;
     if (isKeyRead(request.spec.opcode) || admission.holds(request.client) || admission.replies.isFull) return false;
     const { stateMachine } = this.#replica;
-    const reply = stateMachine.reads.run(request.spec, request.slot, args, nowMs, admission.limits.freeReadBytes, seed);
+    const reply = stateMachine.reads.run(
+      request.spec,
+      request.slot,
+      args,
+      nowMs,
+      admission.limits.freeReadBytes,
+      seed,
+      undefined,
+      undefined,
+      !stale,
+    );
+    if (stateMachine.reads.locked) return false;
     if (reply === NOT_RESIDENT ? stateMachine.reads.stopped : stateMachine.reads.undecided && !stale) return false;
     admission.foregroundLoad.reads += 1;
     if (reply === NOT_RESIDENT) this.#fetch(new PendingRead(this, read, stale, seed));
@@ -274,6 +314,8 @@ export class ReadServer {
       allowed,
       serving.seed,
       isFull ? undefined : slices,
+      serving.restarts,
+      !serving.stale,
     );
     const isStopped = reply === NOT_RESIDENT && stateMachine.reads.stopped;
     if (isFull && (isStopped ? allowed < workMax : reply !== NOT_RESIDENT && replyBytes(reply) > limits.largeBytes)) {
@@ -281,7 +323,9 @@ export class ReadServer {
     }
     if (isStopped) return false;
     serving.slices = undefined;
-    if (reply === NOT_RESIDENT) {
+    if (stateMachine.reads.locked) {
+      this.#waitForBatch(serving);
+    } else if (reply === NOT_RESIDENT) {
       this.#fetch(serving);
     } else if (stateMachine.reads.undecided && !serving.stale) {
       serving.clockMs = clockMs;
@@ -367,6 +411,9 @@ export class ReadServer {
    */
   #readKeys(serving: PendingRead, nowMs: number): void {
     const { request, args } = serving.read;
+    // The read may meet any key, so it waits for the batch that holds locks when it arrives, but not for later ones.
+    const mayMeetLocks = !serving.stale && serving.batch === undefined && request.spec.opcode !== Opcode.keyWait;
+    if (mayMeetLocks && this.#replica.stateMachine.heldBatch !== undefined) return this.#waitForBatch(serving);
     // The time is fixed for the same reason as in `#try`.
     serving.clockMs = Math.min(serving.clockMs ?? nowMs, nowMs);
     this.#fetching.add(serving);
@@ -376,6 +423,15 @@ export class ReadServer {
       if (undecided && !serving.stale) return this.#decide(serving);
       request.complete(reply);
     });
+  }
+
+  #waitForBatch(serving: PendingRead): void {
+    if (!this.#replica.leads) return this.#reroute([release(serving)]);
+    mark("replica: read waits for a batch");
+    const { applied, heldBatch } = this.#replica.stateMachine;
+    serving.since ??= applied.place;
+    serving.batch = heldBatch;
+    this.#locked.push(serving);
   }
 
   #decide(serving: PendingRead): void {

@@ -3,7 +3,7 @@ import type { Env, PeerLinks } from "../../env/index.ts";
 import type { ReplyMemory } from "../../execution/admission/index.ts";
 import type { CurrentMap } from "../cluster/index.ts";
 import type { LeaderHints } from "../leadership/index.ts";
-import type { Replica } from "../replica/index.ts";
+import { type Replica, type Request } from "../replica/index.ts";
 
 /** What routing needs of its node. */
 export interface RoutingDependencies {
@@ -25,6 +25,12 @@ export interface RoutingDependencies {
   };
   readonly largeRequests: LargeRequestLimits;
   readonly admission: { readonly replies: ReplyMemory };
+  /** Runs the requests for the coordinator's group while this node leads it. */
+  readonly coordinator: {
+    handles(group: GroupId, request: Request): boolean;
+    readonly accepts: boolean;
+    submit(request: Request, args: readonly Uint8Array[], arrivedMs: number): void;
+  };
   /** Request ids. None is given out twice. */
   readonly numbers: { next(): number };
 }

@@ -23,6 +23,7 @@ import {
 import {
   ANNOUNCE,
   type CommandOrigin,
+  FETCH,
   keyReadFits,
   keyReadOf,
   MAP_VERSION,
@@ -33,6 +34,8 @@ import {
   USERS,
 } from "../../execution/state-machine/index.ts";
 import {
+  type CurrentMap,
+  coordinatorOf,
   decodeAnnouncement,
   decodeMapEdit,
   decodeMembersChange,
@@ -71,6 +74,7 @@ export function validateForward(
   }
   if (opcode === Opcode.replicationProgress)
     return (args.length === 0 ? commandOf(opcode) : undefined) ?? unknown(opcode);
+  if (opcode === FETCH.opcode && args.length === 1) return FETCH;
   const operation = operationTraits(opcode);
   if (operation !== undefined) return operation.forwarded(args) ?? unknown(opcode);
   const keyRead = keyReadOf(opcode);
@@ -214,9 +218,10 @@ export class ForwardIn {
   readonly #warnings: Pick<RateLimitedLog, "log">;
   readonly #respond: ReplyTarget;
   readonly #shardOf: ShardOf;
+  readonly #map: CurrentMap;
 
   constructor(
-    { env, map }: { readonly env: Pick<Env, "monotonicMs">; readonly map: { readonly shardOf: ShardOf } },
+    { env, map }: { readonly env: Pick<Env, "monotonicMs">; readonly map: CurrentMap & { readonly shardOf: ShardOf } },
     commandOf: (opcode: number) => CommandSpec | undefined,
     warnings: Pick<RateLimitedLog, "log">,
     respond: ReplyTarget,
@@ -225,12 +230,15 @@ export class ForwardIn {
     this.#commandOf = commandOf;
     this.#warnings = warnings;
     this.#respond = respond;
+    this.#map = map;
     this.#shardOf = (slot) => map.shardOf(slot);
   }
 
   /** Turns the command into a request whose reply goes to the sender. */
   receive(from: NodeId, forward: Forward): ForwardedRequest {
-    const validated = validateForward(forward, this.#commandOf, this.#shardOf);
+    // The coordinator takes keys of any slots.
+    const shardOf = forward.group === coordinatorOf(this.#map.current) ? () => forward.group : this.#shardOf;
+    const validated = validateForward(forward, this.#commandOf, shardOf);
     const request = new ForwardedRequest(validated, forward, from, this.#respond);
     if (request.refusal !== undefined) {
       const fields = { from, opcode: forward.opcode, error: request.refusal.text };

@@ -105,6 +105,7 @@ beforeEach(() => {
     map,
     replicas,
     hints,
+    coordinator: { handles: () => false },
     upgrade,
     largeRequests: LARGE_REQUEST_LIMITS,
   } as unknown as RoutingDependencies;

@@ -10,6 +10,7 @@ import {
   WAITING_REQUESTS_MAX,
 } from "../../base/index.ts";
 import { type ErrorReply, err, errorReply, levelOf, movedReply, type Reply } from "../../execution/commands/index.ts";
+import { FETCH, isFromCoordinator } from "../../execution/state-machine/index.ts";
 import { membersOf } from "../cluster/index.ts";
 import type { Replica, Request, Rerouted } from "../replica/index.ts";
 import type { ArrivalClock } from "./arrival-clock.ts";
@@ -96,7 +97,8 @@ export class Router {
   route(group: GroupId, request: Request, args: readonly Uint8Array[]): void {
     const queue = this.#queues.get(group);
     const arrivedMs = this.#arrivals.nowMs();
-    if (queue === undefined && this.#dispatch(group, request, args, arrivedMs)) return;
+    const mayPass = queue === undefined || isFromCoordinator(request.spec.opcode);
+    if (mayPass && this.#dispatch(group, request, args, arrivedMs)) return;
     if (this.#waiting >= WAITING_REQUESTS_MAX || this.#waitingBytes >= WAITING_BYTES_MAX) {
       return refuse(request, TOO_MANY);
     }
@@ -220,24 +222,40 @@ export class Router {
     if (request.returnToSender !== undefined) return "forwarded";
     if (!request.spec.flags.includes("write")) return request.stale ? "staleRead" : "unordered";
     // A client that follows redirections, or has its own session, keeps the order itself where it matters.
-    if (request.redirect || request.origin !== undefined) return "unordered";
+    if (request.redirect || request.origin !== undefined || isFromCoordinator(request.spec.opcode)) return "unordered";
     if (!this.#out.busy(group)) return "write";
     mark("router: write stays in the session");
     return "nextWrite";
   }
 
   #submit(replica: Replica, request: Request, args: readonly Uint8Array[], arrivedMs: number): boolean {
-    if (!replica.requests.accepts || mayNotKnowLevel(replica, request)) return false;
+    const { coordinator } = this.#dependencies;
+    const isCoordinated = coordinator.handles(replica.group, request);
+    const accepts = isCoordinated
+      ? coordinator.accepts
+      : replica.requests.accepts || isFromCoordinator(request.spec.opcode);
+    if (!accepts || mayNotKnowLevel(replica, request)) return false;
     let refusal = refusalOf(replica, request, this.#dependencies);
     if (refusal === undefined && isTooNew(replica, request, args)) {
       const obstacle = this.#dependencies.upgrade.obstacleTo(levelOf(request.spec, request.slot, args));
       if (obstacle === undefined) return false;
       refusal = tooNew(obstacle);
     }
-    if (refusal !== undefined) refuseAsLeader(replica, request, refusal);
+    if (refusal !== undefined) this.#refuseAsLeader(replica, request, refusal, arrivedMs);
+    else if (isCoordinated) coordinator.submit(request, args, arrivedMs);
     else if (request.spec.flags.includes("write")) replica.requests.submitWrite(request, args);
+    else if (request.spec === FETCH) replica.requests.readStale(request, args, arrivedMs);
     else replica.requests.submitRead(request, args, arrivedMs);
     return true;
+  }
+
+  /** Rejects a command. In a session the error must go through the log (see `Refusal`). Otherwise it is sent at once. */
+  #refuseAsLeader(replica: Replica, request: Request, error: ErrorReply, arrivedMs: number): void {
+    if (request.origin === undefined) return request.complete(error);
+    const { coordinator } = this.#dependencies;
+    const refusal = new Refusal(request, request.origin, error);
+    if (coordinator.handles(replica.group, refusal)) coordinator.submit(refusal, refusal.args, arrivedMs);
+    else replica.requests.submitWrite(refusal, refusal.args);
   }
 
   /** Sends the request to the leader's node. Returns false if that node is unknown or unreachable. */
@@ -249,12 +267,13 @@ export class Router {
       request.complete(movedReply(request.slot, map.current.nodes.get(node)?.addresses));
       return true;
     }
-    if (this.#out.full) return false;
+    const isBatchMessage = isFromCoordinator(request.spec.opcode);
+    if (this.#out.full && !isBatchMessage) return false;
     // How a client's session is encoded depends on the leader's version.
     if (request.origin !== undefined && this.#dependencies.upgrade.levelOf(node) === undefined) return false;
-    // Two kinds of writes need no session of this node, because repeating them is harmless: those of the meta group,
-    // and those with a client's own session.
-    const isIdempotent = group === META_GROUP || request.origin !== undefined;
+    // Some writes need no session of this node, because repeating them is harmless: those of the meta group and of the
+    // coordinator, and those with a client's own session.
+    const isIdempotent = group === META_GROUP || isBatchMessage || request.origin !== undefined;
     if (!isIdempotent && request.spec.flags.includes("write")) this.#out.write(group, request, args, arrivedMs);
     else this.#out.read(group, node, request, args, arrivedMs);
     return true;
@@ -293,11 +312,4 @@ function refusalOf(replica: Replica, request: Request, { hints, name }: RoutingD
 function refuse(request: Request, reply: Reply): void {
   if (request.returnToSender !== undefined) request.returnToSender();
   else request.complete(reply);
-}
-
-/** Rejects a command. In a session the error must go through the log (see `Refusal`). Otherwise it is sent at once. */
-function refuseAsLeader(replica: Replica, request: Request, error: ErrorReply): void {
-  if (request.origin === undefined) return request.complete(error);
-  const refusal = new Refusal(request, request.origin, error);
-  replica.requests.submitWrite(refusal, refusal.args);
 }

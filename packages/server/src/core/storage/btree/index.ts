@@ -37,5 +37,12 @@ export {
   withId,
   withNextPage,
 } from "./tree-value.ts";
-export { exclusiveIdOf, FIRST_EXCLUSIVE_PAGE, hasLegacyId, isRootOf, markIdExclusive } from "./value-id.ts";
+export {
+  exclusiveIdOf,
+  FIRST_COORDINATOR_VALUE_ID,
+  FIRST_EXCLUSIVE_PAGE,
+  hasLegacyId,
+  isRootOf,
+  markIdExclusive,
+} from "./value-id.ts";
 export { missPage, NO_STORE, PageMissing, type PageStore, pagesBelow, type UnlinkedPage } from "./value-pages.ts";

@@ -14,6 +14,12 @@ import { HAS_CLAIM_PAGE, HAS_EXCLUSIVE_ID, HAS_PAGES, idOf } from "./tree-value.
 /** A value that claims its legacy id numbers its new pages from here on. Level 2 counted up from 16. */
 export const FIRST_EXCLUSIVE_PAGE: number = 2 ** 28;
 
+/**
+ * The coordinator numbers the values that it creates from here on. Each shard counts its own values up from 1, and
+ * ignores these ids when it does.
+ */
+export const FIRST_COORDINATOR_VALUE_ID: number = 2 ** 47;
+
 export const hasLegacyId = (payload: Uint8Array): boolean =>
   ((payload[0] as number) & (HAS_PAGES | HAS_EXCLUSIVE_ID)) === HAS_PAGES;
 

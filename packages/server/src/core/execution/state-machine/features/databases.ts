@@ -1,33 +1,39 @@
 import { databaseOf, isInAnySlots, LEVEL_1 } from "../../../base/index.ts";
-import { OK } from "../../commands/index.ts";
-import type { Databases } from "../databases.ts";
-import type { ShardFeature, ShardState } from "../feature.ts";
+import { NEEDS_COORDINATOR, OK } from "../../commands/index.ts";
+import type { CommandState } from "../command-state.ts";
+import type { ShardFeature } from "../feature.ts";
+
+/** Deletes the keys of the database with this store number, or of all. Sessions survive, so that a retry finds its reply. */
+export function flushDatabase({ keyspace, counts, context }: CommandState, database: number | undefined): void {
+  keyspace.clear(database);
+  counts.clear(database);
+  context.pages.clear(database);
+  context.watch?.allWritten();
+}
+
+export function swapDatabases({ databases, context }: CommandState, one: number, other: number, place: number): void {
+  databases.swap(one, other, place, context.level);
+  context.watch?.allWritten();
+}
 
 /**
- * SWAPDB, FLUSHDB and FLUSHALL. They take constant time, because they change or drop whole keyspaces and never visit a
- * key.
+ * SWAPDB, FLUSHDB and FLUSHALL of one shard. They take constant time, because they change or drop whole keyspaces and
+ * never visit a key. They are refused while a batch of the coordinator holds locks.
  */
-export const databaseFeature = (
-  { keyspace, counts, context }: ShardState,
-  databases: Databases,
-): ShardFeature<"swap" | "flush"> => ({
+export const databaseFeature = (state: CommandState): ShardFeature<"swap" | "flush"> => ({
   operations: {
     swap({ args }, place) {
+      if (state.participant.held !== undefined) return NEEDS_COORDINATOR;
       const [one, other] = args[0] as Uint8Array;
-      databases.swap(one as number, other as number, place, context.level);
-      context.watch?.allWritten();
+      swapDatabases(state, one as number, other as number, place);
       return OK;
     },
-    // Sessions survive a flush, so that a retry still finds its reply.
     flush({ slot }) {
-      const isAll = !isInAnySlots(slot) || context.level === LEVEL_1;
-      const database = isAll ? undefined : databases.numberOf(databaseOf(slot));
-      keyspace.clear(database);
-      counts.clear(database);
-      context.pages.clear(database);
-      context.watch?.allWritten();
+      if (state.participant.held !== undefined) return NEEDS_COORDINATOR;
+      const isAll = !isInAnySlots(slot) || state.context.level === LEVEL_1;
+      flushDatabase(state, isAll ? undefined : state.databases.numberOf(databaseOf(slot)));
       return OK;
     },
   },
-  save: ({ put }) => databases.writeChanges(put),
+  save: ({ put }) => state.databases.writeChanges(put),
 });

@@ -1,11 +1,18 @@
 import { ByteReader } from "../../../base/index.ts";
-import { deleteExpiredFields, NOT_RESIDENT, OK, prefetchExpiredFields } from "../../commands/index.ts";
+import {
+  deleteExpiredFields,
+  NEEDS_COORDINATOR,
+  NOT_RESIDENT,
+  OK,
+  prefetchExpiredFields,
+} from "../../commands/index.ts";
 import type { ShardFeature, ShardState } from "../feature.ts";
 import { ActiveExpiry, type ExpiryState } from "./active-expiry.ts";
 
 /**
  * Expiry of keys and hash fields. Commands decide by log time whether something has expired, so these operations only
- * reclaim space. Their slots carry the store's number of the database, as the expiry index does.
+ * reclaim space. Their slots carry the store's number of the database, as the expiry index does. They refuse
+ * locked keys, which a later sweep finds again.
  */
 export function expiryFeature(state: ShardState): ShardFeature<"time" | "expireKey" | "expireFields"> {
   const { keyspace, applied, counts, context, limits } = state;
@@ -23,6 +30,7 @@ export function expiryFeature(state: ShardState): ShardFeature<"time" | "expireK
     operations: {
       time: () => OK,
       expireKey({ slot, args }) {
+        if (state.participant.held?.blocksKey(slot, args[0] as Uint8Array) === true) return NEEDS_COORDINATOR;
         context.begin(limits);
         return context.deleteIfExpired(slot, args[0] as Uint8Array) ? OK : NOT_RESIDENT;
       },
@@ -30,6 +38,7 @@ export function expiryFeature(state: ShardState): ShardFeature<"time" | "expireK
         const [key, fieldsMax] = args as [Uint8Array, Uint8Array];
         context.version = place;
         context.begin(limits);
+        context.locks = state.participant.held;
         const reply = deleteExpiredFields(context, slot, key, new ByteReader(fieldsMax).u32());
         return reply === NOT_RESIDENT ? context.outcomeOfAbort() : reply;
       },

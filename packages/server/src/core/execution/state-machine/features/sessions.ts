@@ -9,11 +9,12 @@ import {
   decodeSessionNumber,
   NOT_KEPT,
 } from "../client-sessions.ts";
-import { type CommandView, NO_SESSION } from "../entry.ts";
+import { type CommandOrigin, type CommandView, NO_SESSION } from "../entry.ts";
 import type { CommandGuard, ShardFeature, ShardState, SystemRowWriter } from "../feature.ts";
 import { KeptReplies } from "../kept-replies.ts";
 import type { LevelState } from "../level-state.ts";
 import { SESSION_ERROR, type SessionLimits, Sessions } from "../sessions.ts";
+import { type SessionReply } from "../two-phase/changes.ts";
 
 type Operation = "sessionOpen" | "sessionClose" | "refuse" | "takeReply" | "releaseReply";
 
@@ -94,9 +95,10 @@ export class SessionFeature implements ShardFeature<Operation>, CommandGuard {
   }
 
   before(command: CommandView): Reply | undefined {
-    const { session, sequence, ackedBelow } = command;
-    if (session === NO_SESSION) return undefined;
-    const isOfClient = this.#isOfClient(command);
+    return command.session === NO_SESSION ? undefined : this.#admit(command, this.#isOfClient(command));
+  }
+
+  #admit({ session, sequence, ackedBelow }: CommandOrigin, isOfClient: boolean): Reply | undefined {
     const reply = isOfClient
       ? this.#ofClients.admit(session, sequence, ackedBelow)
       : this.#ofNodes.admit(session, sequence, ackedBelow, this.#state.context.nowMs);
@@ -124,6 +126,27 @@ export class SessionFeature implements ShardFeature<Operation>, CommandGuard {
     if (bytes <= this.#largeBytes || level < LEVEL_3) return reply;
     this.#kept.keep(session, sequence, reply, bytes, nowMs);
     return NOT_KEPT;
+  }
+
+  // The coordinator runs a write outside the log. The write's session is checked before its batch is decided, and the
+  // reply is stored afterwards, unconditionally.
+
+  peekForNode({ session, sequence, ackedBelow }: CommandOrigin, pending: number): Reply | undefined {
+    return this.#ofNodes.peek(session, sequence, ackedBelow, pending);
+  }
+
+  recordForNode({ origin: { session, sequence, ackedBelow }, slot, reply }: SessionReply): void {
+    const stored = this.keepIfLarge(session, sequence, reply);
+    this.#ofNodes.record(session, sequence, ackedBelow, slot, stored, this.#state.context.nowMs);
+  }
+
+  admitForClient(origin: CommandOrigin): Reply | undefined {
+    return this.#admit(origin, true);
+  }
+
+  recordForClient({ origin: { session, sequence }, reply }: SessionReply): void {
+    if (this.#ofClients.has(session))
+      this.#ofClients.store(session, sequence, this.keepIfLarge(session, sequence, reply));
   }
 
   /** Below level 3 an entry does not say who named the session. */

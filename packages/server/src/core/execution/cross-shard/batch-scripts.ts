@@ -1,0 +1,150 @@
+import type { GroupId } from "../../base/index.ts";
+import type { ScriptSources } from "../scripting/index.ts";
+import { ScriptAction, type ScriptChange, type ScriptQuery } from "../state-machine/index.ts";
+import type { RunningRequest, Shards } from "./types.ts";
+import type { UndoLog } from "./undo-log.ts";
+import type { WholeKeyspace } from "./whole-keyspace.ts";
+
+/** The cache of script texts is emptied when it exceeds this size. */
+const TEXT_CACHE_BYTES_MAX: number = 16 * 1024 * 1024;
+
+/** Texts that shards have sent. A cached text saves its transfer, but a shard must still confirm that it has the script. */
+export class ScriptTextCache {
+  readonly #texts: Map<string, Uint8Array> = new Map();
+  #bytes = 0;
+
+  get(sha: string): Uint8Array | undefined {
+    return this.#texts.get(sha);
+  }
+
+  add(sha: string, text: Uint8Array): void {
+    if (this.#bytes > TEXT_CACHE_BYTES_MAX) {
+      this.#texts.clear();
+      this.#bytes = 0;
+    }
+    this.#texts.set(sha, text);
+    this.#bytes += text.length;
+  }
+}
+
+/** The search for a script that a request has named by its SHA-1. */
+export interface ScriptSearch {
+  readonly sha: string;
+  readonly home: GroupId;
+  /** The text that requests run. It is a guess while `unasked` is not empty. */
+  text: Uint8Array | undefined;
+  unasked: Set<GroupId>;
+  /** The home shard lacks the script, so the other shards are asked. */
+  isMissingAtHome: boolean;
+  firstUser: number;
+}
+
+interface Dependencies {
+  readonly textCache: ScriptTextCache;
+  readonly shards: Shards;
+  readonly running: RunningRequest;
+  readonly undo: UndoLog;
+  readonly whole: WholeKeyspace;
+}
+
+/**
+ * Makes the scripts of all shards look like those of one server. EVAL stores a script only in the shard of its first
+ * key, so EVALSHA looks there first and then in all other shards. The script is copied to the shard that lacked it.
+ */
+export class BatchScripts implements ScriptSources {
+  readonly #deps: Dependencies;
+  readonly #searches: Map<string, ScriptSearch> = new Map();
+  /** The batch's changes, in order. A change without a shard is for all shards. */
+  readonly #changes: (ScriptChange & { readonly group: GroupId | undefined })[] = [];
+
+  constructor(deps: Dependencies) {
+    this.#deps = deps;
+  }
+
+  get(sha: string): Uint8Array | undefined {
+    const last = this.#changes.findLast((one) => one.action === ScriptAction.clear || (one.sha === sha && one.text));
+    if (last !== undefined) return last.text ?? undefined;
+    const { textCache, running } = this.#deps;
+    const { home, index } = running;
+    const name = `${home} ${sha}`;
+    let search = this.#searches.get(name);
+    if (search === undefined) {
+      search = {
+        sha,
+        home,
+        text: textCache.get(sha),
+        unasked: new Set([home]),
+        isMissingAtHome: false,
+        firstUser: index,
+      };
+      this.#searches.set(name, search);
+    }
+    search.firstUser = Math.min(search.firstUser, index);
+    return search.text;
+  }
+
+  used(sha: string, text: Uint8Array | undefined): void {
+    const { running, undo } = this.#deps;
+    const group = running.home;
+    const last = this.#changes.findLast((one) => one.group === undefined || (one.sha === sha && one.group === group));
+    const isRepeated = last?.group === group && (last.text !== null || text === undefined);
+    if (!isRepeated) undo.push(this.#changes, { group, action: ScriptAction.use, sha, text: text?.slice() ?? null });
+  }
+
+  pin(sha: string, text: Uint8Array): boolean {
+    const { whole, undo } = this.#deps;
+    if (!whole.require()) return true;
+    let bytes = text.length;
+    for (const one of this.#changes) if (one.action === ScriptAction.pin) bytes += one.text?.length ?? 0;
+    if (bytes > whole.scriptBytesLeft) return false;
+    undo.push(this.#changes, { group: undefined, action: ScriptAction.pin, sha, text: text.slice() });
+    return true;
+  }
+
+  clear(): void {
+    const { whole, undo } = this.#deps;
+    if (whole.require())
+      undo.push(this.#changes, { group: undefined, action: ScriptAction.clear, sha: "", text: null });
+  }
+
+  /** The coordinator has no scripts of its own to list. Exports read them from a shard. */
+  pinnedAfter(): readonly (readonly [string, Uint8Array])[] {
+    return [];
+  }
+
+  /** The searches that still have to ask this shard. */
+  searchesAt(group: GroupId): ScriptSearch[] {
+    return [...this.#searches.values()].filter(({ unasked }) => unasked.has(group));
+  }
+
+  static queryOf({ sha, text }: ScriptSearch): ScriptQuery {
+    return { sha, hasText: text !== undefined };
+  }
+
+  /** Takes a shard's answer. Returns false if it contradicts the guess with which requests have run. */
+  takeAnswer(search: ScriptSearch, group: GroupId, answer: Uint8Array | null): boolean {
+    const { shards, textCache } = this.#deps;
+    if (!search.unasked.delete(group)) return true;
+    const guess = search.text;
+    if (answer !== null) {
+      search.unasked.clear();
+      search.text ??= answer.slice();
+      if (guess === undefined) textCache.add(search.sha, search.text);
+    } else if (!search.isMissingAtHome) {
+      search.isMissingAtHome = true;
+      search.unasked = new Set(shards.all.filter((other) => other !== group && !shards.isDown(other)));
+    }
+    if (answer === null && search.unasked.size === 0) search.text = undefined;
+    return search.text === guess;
+  }
+
+  changesFor(group: GroupId): ScriptChange[] {
+    return this.#changes
+      .filter((change) => change.group === undefined || change.group === group)
+      .map((change) => {
+        const search = this.#searches.get(`${group} ${change.sha}`);
+        const isCopied = change.text === null && search?.isMissingAtHome === true;
+        return isCopied ? { ...change, text: search.text ?? null } : change;
+      });
+  }
+}

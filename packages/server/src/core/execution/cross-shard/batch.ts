@@ -1,0 +1,212 @@
+import { assert, type GroupId, inAnySlots, mark } from "../../base/index.ts";
+import type { Env } from "../../env/index.ts";
+import { type ErrorReply, err, errorReply, isWrite, NOT_RESIDENT, type Reply, replyBytes } from "../commands/index.ts";
+import { type Effect, type ScriptDependencies, ShardScripts } from "../scripting/index.ts";
+import type { CommandLimits } from "../state-machine/index.ts";
+import { BatchContext } from "./batch-context.ts";
+import { BatchRows } from "./batch-rows.ts";
+import { BatchScripts, type ScriptTextCache } from "./batch-scripts.ts";
+import type { RowCache } from "./row-cache.ts";
+import { type BatchRequest, type RequestResult, RunningRequest, type Shards } from "./types.ts";
+import { UndoLog } from "./undo-log.ts";
+import { WholeKeyspace } from "./whole-keyspace.ts";
+
+const MIB = 1024 * 1024;
+/** A batch takes no further request once its writes and replies have this size. */
+const BATCH_BYTES_TARGET: number = 4 * MIB;
+/** A batch takes no further request once a pass has lasted this long, so that the node's other work goes on. */
+const PASS_MS_MAX = 20;
+/** The size of the writes of one request. Each shard holds its part in memory between prepare and finish. */
+export const CROSS_SHARD_WRITE_BYTES_MAX: number = 256 * MIB;
+/** Rows that a batch writes have versions from here on, which no shard reaches. WATCH thus sees every such write. */
+const FIRST_BATCH_VERSION: number = 2 ** 52;
+/** A request that has run this often stops assuming that unknown keys are absent, because that has misled it. */
+const GUESSING_RUNS_MAX = 4;
+
+const WRITES_TOO_LARGE = err(
+  `a request over several shards may write ${CROSS_SHARD_WRITE_BYTES_MAX} bytes, including its reply; nothing was done. Give its keys one hash tag, or write less at once.`,
+);
+const shardDown = (group: GroupId): ErrorReply =>
+  errorReply("CLUSTERDOWN", `The request needs shard ${group}, which does not answer; it had no effect`);
+
+const NO_EFFECTS: readonly Effect[] = [];
+const NO_SHARDS: readonly GroupId[] = [];
+
+export interface BatchDependencies {
+  readonly env: Env;
+  readonly shards: Shards;
+  readonly cache: RowCache;
+  readonly textCache: ScriptTextCache;
+  readonly cacheBytesMax: number;
+  readonly limits: CommandLimits;
+  readonly scripts: ScriptDependencies;
+  readonly valueIds: { next: number };
+}
+
+/** The state of a batch before one of its requests. */
+interface Savepoint {
+  readonly undoLength: number;
+  readonly writtenBytes: number;
+  readonly replyBytes: number;
+}
+
+/**
+ * Runs the requests of one batch in order, on what the coordinator believes the rows to be. A pass runs all requests
+ * whose results are not valid, even after one has missed something, so that one round can fetch for all of them.
+ * `BatchFetches` then confirms the beliefs, and invalidates the requests from the first one that relied on a wrong one.
+ */
+export class Batch {
+  readonly rows: BatchRows;
+  readonly whole: WholeKeyspace;
+  readonly scripts: BatchScripts;
+  readonly context: BatchContext;
+  /** The requests. The batch may drop some from the end, which then belong to the next one. */
+  readonly requests: BatchRequest[];
+  readonly results: RequestResult[] = [];
+  /** The time by which all requests judge expiry. */
+  timeMs: number;
+  /** The results of this many requests are valid, provided that the shards confirm the rows that they have used. */
+  valid = 0;
+  readonly #deps: BatchDependencies;
+  readonly #undo: UndoLog = new UndoLog();
+  readonly #running: RunningRequest = new RunningRequest();
+  readonly #engine: ShardScripts;
+  readonly #savepoints: Savepoint[] = [];
+  /** How often each request has run as the first one that is not valid. */
+  readonly #runs: number[] = [];
+  #replyBytes = 0;
+
+  constructor(deps: BatchDependencies, requests: readonly BatchRequest[], timeMs: number) {
+    const shared = { ...deps, running: this.#running, undo: this.#undo };
+    this.#deps = deps;
+    this.requests = [...requests];
+    this.timeMs = timeMs;
+    this.rows = new BatchRows(shared);
+    this.whole = new WholeKeyspace(this.rows, deps.shards, this.#running);
+    this.scripts = new BatchScripts({ ...shared, whole: this.whole });
+    // To a script, the coordinator is a single shard that owns all slots.
+    this.#engine = new ShardScripts({ ...deps.scripts, shardOf: () => 0 as GroupId }, this.scripts);
+    this.context = new BatchContext({ ...shared, rows: this.rows, whole: this.whole }, this.#engine);
+  }
+
+  get isComplete(): boolean {
+    return this.valid === this.requests.length;
+  }
+
+  invalidateFrom(index: number): void {
+    this.valid = Math.min(this.valid, index);
+  }
+
+  /** Runs the requests from the first one that is not valid. */
+  runPass(): void {
+    const { env } = this.#deps;
+    const untilMs = env.monotonicMs() + PASS_MS_MAX;
+    const first = this.valid;
+    this.#rollBackTo(first);
+    this.#runs[first] = (this.#runs[first] ?? 0) + 1;
+    this.valid = this.requests.length;
+    for (let index = first; index < this.requests.length; index += 1) {
+      this.#running.mayGuess = (this.#runs[index] ?? 0) <= GUESSING_RUNS_MAX;
+      this.results.push(this.#runRequest(index));
+      const isFull = this.rows.writtenBytes + this.#replyBytes >= BATCH_BYTES_TARGET || env.monotonicMs() >= untilMs;
+      // The versions that WATCH compares do not show a swap before the shards have applied it.
+      if (isFull || this.context.swaps.length > 0) this.requests.length = index + 1;
+    }
+    this.invalidateFrom(this.requests.length);
+  }
+
+  /** Drops the requests that are not valid, except the first request. */
+  cut(): void {
+    mark("coordinator: batch cut");
+    this.#rollBackTo(this.valid);
+    this.requests.length = Math.max(this.valid, 1);
+  }
+
+  /** Must be called when the batch is over, whatever its outcome. */
+  close(): void {
+    for (const entry of this.rows.used) this.#deps.cache.markUsed(entry);
+    this.rows.forgetUsesFrom(0);
+  }
+
+  #rollBackTo(index: number): void {
+    this.#undoEffectsFrom(index);
+    this.rows.forgetUsesFrom(index);
+    this.results.length = index;
+    this.#savepoints.length = index;
+  }
+
+  #undoEffectsFrom(index: number): void {
+    const savepoint = this.#savepoints[index];
+    if (savepoint === undefined) return;
+    this.#undo.rollBack(savepoint.undoLength);
+    this.rows.writtenBytes = savepoint.writtenBytes;
+    this.#replyBytes = savepoint.replyBytes;
+  }
+
+  #runRequest(index: number): RequestResult {
+    const { shards } = this.#deps;
+    const request = this.requests[index] as BatchRequest;
+    const running = this.#running;
+    const { writtenBytes } = this.rows;
+    this.#savepoints[index] = { undoLength: this.#undo.length, writtenBytes, replyBytes: this.#replyBytes };
+    running.begin(index, shards.shardOf(request.slot), FIRST_BATCH_VERSION + request.seed);
+    if (shards.isDown(running.home)) return this.#withoutEffect(request.fixedReply ?? shardDown(running.home), false);
+    if (request.fixedReply !== undefined) return this.#withoutEffect(request.fixedReply, true);
+
+    const reply = this.#execute(request);
+    if (running.downShard !== undefined) {
+      mark("coordinator: request needs a shard that is down");
+      this.rows.forgetUsesFrom(index);
+      return this.#withoutEffect(shardDown(running.downShard), false);
+    }
+    if (running.hasMissed) this.invalidateFrom(index);
+    if (reply === NOT_RESIDENT) return this.#withoutEffect(running.hasMissed ? SPECULATIVE : this.#failure(), true);
+    const bytes = replyBytes(reply);
+    // The reply of a write is stored for retries, so it counts as written.
+    const written = this.rows.writtenBytes - writtenBytes + (isWrite(request.spec) ? bytes : 0);
+    const refusal = written > CROSS_SHARD_WRITE_BYTES_MAX ? WRITES_TOO_LARGE : this.#diskFullError(request);
+    if (refusal !== undefined) return this.#withoutEffect(refusal, true);
+    // An EXEC that was aborted does not reply with an array.
+    if (request.spec.commandsIn !== undefined && reply.type !== "array") return this.#withoutEffect(reply, true);
+    this.#replyBytes += bytes;
+    const effects = this.#engine.ran ? this.#engine.commit() : NO_EFFECTS;
+    return { reply, effects, written: [...running.written], validUntilMs: running.validUntilMs, isFinal: true };
+  }
+
+  #execute({ spec, slot, args, seed }: BatchRequest): Reply | typeof NOT_RESIDENT {
+    const { context } = this;
+    assert(spec.run !== undefined, "the coordinator gets only commands that run on a shard");
+    context.setClock(this.timeMs, this.timeMs);
+    context.version = this.#running.version;
+    context.seed = seed | 0;
+    context.begin(this.#deps.limits);
+    this.#engine.begin(false);
+    return spec.run(context, inAnySlots(slot), args);
+  }
+
+  /** The error of a request that has stopped although it had all its rows. */
+  #failure(): Reply {
+    const reply = this.context.outcomeOfAbort();
+    assert(reply !== NOT_RESIDENT, "the batch knows of every row that a command has missed");
+    return reply;
+  }
+
+  #diskFullError({ spec }: BatchRequest): ErrorReply | undefined {
+    if (!spec.flags.includes("denyoom")) return undefined;
+    for (const group of this.#running.written) {
+      const error = this.#deps.shards.diskFullError(group);
+      if (error !== undefined) return error;
+    }
+    return undefined;
+  }
+
+  /** The reply still depends on the rows that the request has read, so they stay in use. */
+  #withoutEffect(reply: Reply, isFinal: boolean): RequestResult {
+    const { index, validUntilMs } = this.#running;
+    this.#undoEffectsFrom(index);
+    return { reply, effects: NO_EFFECTS, written: NO_SHARDS, validUntilMs, isFinal };
+  }
+}
+
+/** Stands in for the reply of a request that has missed rows. Such a result is never valid. */
+const SPECULATIVE = err("the request has not run");

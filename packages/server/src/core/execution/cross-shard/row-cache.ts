@@ -1,0 +1,125 @@
+import { databaseOf, type GroupId, latin1Bytes, type Slot } from "../../base/index.ts";
+import { idOf } from "../../storage/btree/index.ts";
+import { type Row, type RowHead, RowKind } from "../../storage/store/index.ts";
+import { hasPayload } from "../state-machine/index.ts";
+
+/** The size of the cache between batches. A running batch may exceed it. */
+export const ROW_CACHE_BYTES: number = 32 * 1024 * 1024;
+/** The memory that an entry takes beyond its key, row and pages. */
+const ENTRY_OVERHEAD_BYTES = 384;
+
+/** The id of the value whose pages a row names, or 0. */
+export const valueIdOf = (row: Row | RowHead | null): number =>
+  row === null || row.kind === RowKind.string || !hasPayload(row) ? 0 : idOf(row.payload);
+
+/**
+ * What the coordinator believes a key's row to be. A new entry assumes that the key does not exist. The shard confirms
+ * or corrects every belief before a batch relies on it.
+ */
+export class CachedKey {
+  /** One character for the database, followed by the key as latin1. */
+  readonly name: string;
+  readonly slot: Slot;
+  readonly group: GroupId;
+  /** The row as the shard stores it. Of a long string, only the length may be known. */
+  row: Row | RowHead | null = null;
+  /** Pages of the value as of `row.version`. Null means that the page does not exist. */
+  pages: Map<number, Uint8Array | null> | undefined;
+  /** The size of the row and its pages. */
+  bytes = 0;
+  /** No shard has said anything about the key yet. */
+  isGuess = true;
+
+  // --- The state of the running batch, which `BatchRows` maintains.
+
+  /** The first request that has looked the key up, or -1. */
+  firstUser = -1;
+  /** The number of the attempt in which the shard has last confirmed `row`. */
+  confirmedIn = -1;
+  needsValue = false;
+  wantedPages: Set<number> | undefined;
+
+  constructor(name: string, slot: Slot, group: GroupId) {
+    this.name = name;
+    this.slot = slot;
+    this.group = group;
+  }
+
+  /** The bytes are not stored, because a typed array takes several times the memory of a string. */
+  get key(): Uint8Array {
+    return latin1Bytes(this.name).subarray(1);
+  }
+
+  get version(): number {
+    return this.row?.version ?? 0;
+  }
+
+  get hasValue(): boolean {
+    return this.row === null || hasPayload(this.row);
+  }
+}
+
+/** The rows and pages that recent batches have used, evicted in LRU order. */
+export class RowCache {
+  bytes = 0;
+  readonly #entries: Map<string, CachedKey> = new Map();
+  readonly #latin1: (bytes: Uint8Array) => string;
+  readonly #shardOf: (slot: Slot) => GroupId;
+
+  constructor(latin1: (bytes: Uint8Array) => string, shardOf: (slot: Slot) => GroupId) {
+    this.#latin1 = latin1;
+    this.#shardOf = shardOf;
+  }
+
+  find(slot: Slot, key: Uint8Array): CachedKey | undefined {
+    return this.#entries.get(this.#nameOf(slot, key));
+  }
+
+  #nameOf(slot: Slot, key: Uint8Array): string {
+    return String.fromCharCode(databaseOf(slot)) + this.#latin1(key);
+  }
+
+  /** Adds the key if it is unknown. */
+  entryOf(slot: Slot, key: Uint8Array): CachedKey {
+    const name = this.#nameOf(slot, key);
+    let entry = this.#entries.get(name);
+    if (entry === undefined) {
+      entry = new CachedKey(name, slot, this.#shardOf(slot));
+      this.#entries.set(name, entry);
+      this.bytes += ENTRY_OVERHEAD_BYTES + name.length;
+    }
+    return entry;
+  }
+
+  /** Replaces the row. `pages` are those of the new row that are known. */
+  setRow(entry: CachedKey, row: Row | RowHead | null, pages?: Map<number, Uint8Array | null>): void {
+    let bytes = row !== null && hasPayload(row) ? row.payload.length : 0;
+    for (const page of pages?.values() ?? []) bytes += page?.length ?? 0;
+    this.bytes += bytes - entry.bytes;
+    entry.bytes = bytes;
+    entry.row = row;
+    entry.pages = pages;
+    entry.isGuess = false;
+  }
+
+  addPage(entry: CachedKey, number: number, page: Uint8Array | null): void {
+    entry.pages ??= new Map();
+    const added = (page?.length ?? 0) - (entry.pages.get(number)?.length ?? 0);
+    entry.pages.set(number, page);
+    entry.bytes += added;
+    this.bytes += added;
+  }
+
+  markUsed(entry: CachedKey): void {
+    if (this.#entries.delete(entry.name)) this.#entries.set(entry.name, entry);
+  }
+
+  /** Evicts entries until the cache has at most `bytesMax`. Call this only between batches. */
+  shrink(bytesMax: number): void {
+    for (const entry of this.#entries.values()) {
+      if (this.bytes <= bytesMax) return;
+      this.#entries.delete(entry.name);
+      this.bytes -= ENTRY_OVERHEAD_BYTES + entry.name.length + entry.bytes;
+    }
+  }
+}

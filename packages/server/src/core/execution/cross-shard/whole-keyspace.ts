@@ -1,0 +1,88 @@
+import { DATABASES, databaseOf, type GroupId, hashSlotOf } from "../../base/index.ts";
+import { type FoundKey, NEVER_MS } from "../../storage/store/index.ts";
+import type { LockReply } from "../state-machine/index.ts";
+import type { BatchRows } from "./batch-rows.ts";
+import type { RunningRequest, Shards } from "./types.ts";
+
+/** Serves the requests that concern all keys or all scripts. The first of them makes the batch lock every shard. */
+export class WholeKeyspace {
+  /** The bytes that SCRIPT LOAD may still store in the fullest shard. */
+  scriptBytesLeft: number = Number.POSITIVE_INFINITY;
+  readonly #rows: BatchRows;
+  readonly #shards: Shards;
+  readonly #running: RunningRequest;
+  #isNeeded = false;
+  #counts: number[] | undefined;
+  readonly #lists: Map<number, readonly FoundKey[]> = new Map();
+  readonly #wantedLists: Set<number> = new Set();
+
+  constructor(rows: BatchRows, shards: Shards, running: RunningRequest) {
+    this.#rows = rows;
+    this.#shards = shards;
+    this.#running = running;
+  }
+
+  get isLocked(): boolean {
+    return this.#counts !== undefined;
+  }
+
+  /** If every shard must be locked or asked for keys now, these are the databases to list. */
+  get wanted(): readonly number[] | undefined {
+    return (this.#isNeeded && !this.isLocked) || this.#wantedLists.size > 0 ? [...this.#wantedLists] : undefined;
+  }
+
+  /** Takes the replies of all shards to the lock that `wanted` has asked for. */
+  takeLocked(replies: readonly LockReply[]): void {
+    const total = (database: number): number => replies.reduce((sum, one) => sum + (one.keyCounts[database] ?? 0), 0);
+    this.#counts = Array.from({ length: DATABASES }, (_, database) => total(database));
+    for (const { scriptBytesLeft } of replies) this.scriptBytesLeft = Math.min(this.scriptBytesLeft, scriptBytesLeft);
+    for (const [at, database] of [...this.#wantedLists].entries()) {
+      this.#lists.set(
+        database,
+        replies.flatMap(({ lists }) => lists[at] ?? []),
+      );
+    }
+    this.#wantedLists.clear();
+  }
+
+  /** Returns false if the shards have yet to be locked. The running request then runs again. */
+  require(): boolean {
+    if (this.isLocked) return true;
+    const running = this.#running;
+    running.hasMissed = true;
+    running.downShard ??= this.#shards.all.find((group: GroupId) => this.#shards.isDown(group));
+    this.#isNeeded ||= running.downShard === undefined;
+    return false;
+  }
+
+  /** The count includes expired keys that have not been deleted yet. */
+  keyCount(database: number): number | undefined {
+    if (!this.require()) return undefined;
+    const isFlushed = this.#rows.flushed.includes(database);
+    let count = isFlushed ? 0 : (this.#counts?.[database] as number);
+    for (const [entry, row] of this.#rows.written) {
+      if (databaseOf(entry.slot) === database) count += (row ? 1 : 0) - (entry.row && !isFlushed ? 1 : 0);
+    }
+    return count;
+  }
+
+  /** The result may include expired keys. */
+  keysOf(database: number): readonly FoundKey[] | undefined {
+    if (!this.require()) return undefined;
+    const isEmpty = this.#rows.flushed.includes(database) || this.#counts?.[database] === 0;
+    const stored = isEmpty ? [] : this.#lists.get(database);
+    if (stored === undefined) {
+      this.#wantedLists.add(database);
+      this.#running.hasMissed = true;
+      return undefined;
+    }
+    const written = [...this.#rows.written].filter(([{ slot }]) => databaseOf(slot) === database);
+    const names = new Set(written.map(([{ name }]) => name.slice(1)));
+    const keys = stored.filter(({ key }) => !names.has(key));
+    for (const [{ slot, name }, row] of written) {
+      const expiresAtMs = row?.expiresAtMs === NEVER_MS ? 0 : row?.expiresAtMs;
+      if (expiresAtMs !== undefined) keys.push({ slot: hashSlotOf(slot), key: name.slice(1), expiresAtMs });
+    }
+    return keys;
+  }
+}

@@ -1,0 +1,19 @@
+import type { ScriptDependencies, ScriptTexts, ShardScripts } from "../scripting/index.ts";
+import type { Databases } from "./databases.ts";
+import type { ShardState } from "./feature.ts";
+import type { KeyspaceStatistics } from "./keyspace-statistics.ts";
+import type { LevelState } from "./level-state.ts";
+import type { Prefetcher } from "./prefetcher.ts";
+import type { Restarts } from "./restarts.ts";
+
+/** What running commands needs of a shard, beyond the state that all features share. */
+export interface CommandState extends ShardState {
+  readonly level: LevelState;
+  readonly databases: Databases;
+  readonly scripts: ShardScripts;
+  readonly texts: ScriptTexts;
+  readonly onScriptEffect: ScriptDependencies["onEffect"] | undefined;
+  readonly statistics: KeyspaceStatistics;
+  readonly prefetcher: Prefetcher;
+  readonly newRestarts: () => Restarts;
+}

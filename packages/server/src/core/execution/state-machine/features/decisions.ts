@@ -1,0 +1,87 @@
+import { ByteReader, ByteWriter, type GroupId } from "../../../base/index.ts";
+import { FIRST_COORDINATOR_VALUE_ID } from "../../../storage/btree/index.ts";
+import { errorReply, OK, type Reply } from "../../commands/index.ts";
+import type { CommandOrigin } from "../entry.ts";
+import type { ShardFeature, ShardState, SystemRowWriter } from "../feature.ts";
+import { withDecoded } from "../two-phase/handler.ts";
+import { DECISION_CODEC, type Decision } from "../two-phase/operations.ts";
+import { type BatchId, compareBatchIds, NO_BATCH, readBatchId, writeBatchId } from "../two-phase/wire.ts";
+import type { SessionFeature } from "./sessions.ts";
+
+const ROW = "decisions";
+const OTHER_TERM = errorReply("CONFLICT", "the batch belongs to a former leader of the coordinator's group");
+
+/** What the coordinator reads of its own group's state. */
+export interface Decisions {
+  /** No committed batch has used this value id or a higher one. */
+  readonly nextValueId: number;
+  /** The last committed batch in which the shard took part. */
+  lastCommitOf(group: GroupId): BatchId;
+  /**
+   * Returns the reply for a forwarded write that must not run, such as the stored reply of a retry. `pending` is the
+   * number of earlier writes of its session that will be committed first.
+   */
+  replyWithoutRunning(origin: CommandOrigin, pending: number): Reply | undefined;
+}
+
+/**
+ * The commit records of the coordinator's group. A shard cannot prepare a batch before it has finished the previous
+ * one, so one record for each shard is enough, and none has to be deleted.
+ */
+export class DecisionFeature implements ShardFeature<"decide">, Decisions {
+  nextValueId: number = FIRST_COORDINATOR_VALUE_ID;
+  readonly #state: ShardState;
+  readonly #sessions: SessionFeature;
+  readonly #lastCommits: Map<GroupId, BatchId> = new Map();
+  #last: BatchId = NO_BATCH;
+  #isDirty = false;
+
+  constructor(state: ShardState, sessions: SessionFeature) {
+    this.#state = state;
+    this.#sessions = sessions;
+    const row = state.keyspace.system(ROW);
+    if (row === undefined) return;
+    const input = new ByteReader(row);
+    this.#last = readBatchId(input);
+    this.nextValueId = input.u64();
+    while (input.remaining > 0) this.#lastCommits.set(input.u32() as GroupId, readBatchId(input));
+  }
+
+  readonly operations: ShardFeature<"decide">["operations"] = {
+    decide: ({ args }) => withDecoded(DECISION_CODEC, args[0] as Uint8Array, (decision) => this.decide(decision)),
+  };
+
+  lastCommitOf(group: GroupId): BatchId {
+    return this.#lastCommits.get(group) ?? NO_BATCH;
+  }
+
+  replyWithoutRunning(origin: CommandOrigin, pending: number): Reply | undefined {
+    return this.#sessions.peekForNode(origin, pending);
+  }
+
+  decide({ batch, participants, nextValueId, replies }: Decision): Reply {
+    // A later coordinator aborts every batch that has no record once it has applied an entry of its own term.
+    if (batch.term !== this.#state.applied.term) return OTHER_TERM;
+    // The coordinator proposes a decision again if it does not learn the outcome in time.
+    if (compareBatchIds(batch, this.#last) <= 0) return OK;
+    this.#last = batch;
+    this.nextValueId = nextValueId;
+    for (const group of participants) this.#lastCommits.set(group, batch);
+    for (const reply of replies) this.#sessions.recordForNode(reply);
+    this.#isDirty = true;
+    return OK;
+  }
+
+  save({ put }: SystemRowWriter): void {
+    if (!this.#isDirty) return;
+    this.#isDirty = false;
+    const out = new ByteWriter();
+    writeBatchId(out, this.#last);
+    out.u64(this.nextValueId);
+    for (const [group, batch] of this.#lastCommits) {
+      out.u32(group);
+      writeBatchId(out, batch);
+    }
+    put(ROW, out.copy());
+  }
+}

@@ -1,0 +1,176 @@
+import { DATABASES, mark, slot as toSlot } from "../../../base/index.ts";
+import type { FoundKey } from "../../../storage/store/index.ts";
+import { bulk, errorReply, NEEDS_COORDINATOR, NOT_RESIDENT, type Reply } from "../../commands/index.ts";
+import type { CommandState } from "../command-state.ts";
+import type { CommandView } from "../entry.ts";
+import type { CommandGuard, ShardFeature, SystemRowWriter } from "../feature.ts";
+import { applyChanges } from "../two-phase/apply-changes.ts";
+import { fetchedVersion } from "../two-phase/fetch.ts";
+import { withDecoded } from "../two-phase/handler.ts";
+import { HeldBatch } from "../two-phase/held-batch.ts";
+import {
+  type AnsweredWrite,
+  FINISH_CODEC,
+  FINISH_REPLY_CODEC,
+  type Finish,
+  type KeyVersion,
+  LOCK_CODEC,
+  LOCK_REPLY_CODEC,
+  type Lock,
+  PREPARE_CODEC,
+  type Prepare,
+  VOTE_CODEC,
+} from "../two-phase/operations.ts";
+import { type BatchId, compareBatchIds } from "../two-phase/wire.ts";
+import type { SessionFeature } from "./sessions.ts";
+
+type Operation = "lock" | "prepare" | "prepareGrowing" | "finish";
+type Result = Reply | typeof NOT_RESIDENT;
+
+const OUTDATED = errorReply("CONFLICT", "the batch has been finished, or another one holds locks");
+const YES = bulk(VOTE_CODEC.encode({ isYes: true, answered: [] }).slice());
+const NO = bulk(VOTE_CODEC.encode({ isYes: false, answered: [] }).slice());
+
+/**
+ * A shard's side of two-phase commit (docs/inside/cross-shard.md). The shard takes part in one batch at a time. Its
+ * locks are replicated state, so safety depends neither on who leads nor on a timeout. Only `finish` releases them.
+ */
+export class ParticipantFeature implements ShardFeature<Operation>, CommandGuard {
+  readonly guard: CommandGuard = this;
+  readonly #state: CommandState;
+  readonly #sessions: SessionFeature;
+
+  constructor(state: CommandState, sessions: SessionFeature) {
+    this.#state = state;
+    this.#sessions = sessions;
+  }
+
+  // The held batch keeps views of the arguments, which are valid only during the call, so they are copied first.
+  readonly operations: ShardFeature<Operation>["operations"] = {
+    lock: ({ args }) => {
+      const bytes = (args[0] as Uint8Array).slice();
+      return withDecoded(LOCK_CODEC, bytes, (lock) => this.lock(lock, bytes));
+    },
+    prepare: (command) => this.#onPrepare(command),
+    prepareGrowing: (command) => this.#onPrepare(command),
+    finish: ({ args }, place) => withDecoded(FINISH_CODEC, args[0] as Uint8Array, (one) => this.finish(one, place)),
+  };
+
+  #onPrepare({ args }: CommandView): Result {
+    const bytes = (args[0] as Uint8Array).slice();
+    return withDecoded(PREPARE_CODEC, bytes, (prepare) => this.prepare(prepare, bytes));
+  }
+
+  /** A client's retry must not run here while a prepared batch is going to take its number. */
+  before(command: CommandView): Reply | undefined {
+    const { held } = this.#state.participant;
+    return held !== undefined && command.isFromClient && held.hasSequence(command) ? NEEDS_COORDINATOR : undefined;
+  }
+
+  after(): void {}
+
+  /** The batch has judged expiry by its own time. What it has seen as expired must not be alive here afterwards. */
+  endEntry(): void {
+    const { applied, participant } = this.#state;
+    applied.logTimeMs = Math.max(applied.logTimeMs, participant.held?.prepared?.timeMs ?? 0);
+  }
+
+  save({ put, remove }: SystemRowWriter): void {
+    this.#state.participant.writeChanges(put, remove);
+  }
+
+  lock(lock: Lock, bytes: Uint8Array): Result {
+    const { context, counts, databases, limits } = this.#state;
+    if (!this.mayJoin(lock.batch)) return OUTDATED;
+    context.begin(limits);
+    const lists: (readonly FoundKey[])[] = [];
+    for (const database of lock.listed) {
+      const keys = context.keysOf(databases.slotIn(database, toSlot(0)));
+      if (keys === undefined) return NOT_RESIDENT;
+      lists.push(keys);
+    }
+    const held = this.#join(lock.batch);
+    if (held.prepared === undefined) held.lock(lock, bytes);
+    const keyCounts = Array.from({ length: DATABASES }, (_, database) => counts.keysIn(databases.numberOf(database)));
+    const scriptBytesLeft = this.#state.texts.pinnableBytes;
+    return bulk(LOCK_REPLY_CODEC.encode({ logTimeMs: context.nowMs, keyCounts, scriptBytesLeft, lists }));
+  }
+
+  prepare(prepare: Prepare, bytes: Uint8Array): Result {
+    if (!this.mayJoin(prepare.batch)) return NO;
+    if (this.#state.participant.held?.prepared !== undefined) return YES;
+    const isUnchanged = this.areUnchanged(prepare.reads);
+    if (isUnchanged === undefined) return NOT_RESIDENT;
+    if (!isUnchanged || this.mayHaveExpired(prepare)) {
+      mark("participant: votes no");
+      return NO;
+    }
+    const answered = this.answeredWrites(prepare);
+    if (answered.length > 0) return bulk(VOTE_CODEC.encode({ isYes: false, answered }));
+    this.#join(prepare.batch).prepare(prepare, bytes);
+    return YES;
+  }
+
+  finish({ upTo, committed }: Finish, place: number): Result {
+    const { context, limits, participant } = this.#state;
+    const { held } = participant;
+    if (held !== undefined && compareBatchIds(held.id, upTo) <= 0) {
+      if (held.prepared !== undefined && compareBatchIds(held.id, committed) === 0) {
+        const { changes } = held.prepared;
+        context.begin(limits);
+        if (!applyChanges(this.#state, changes, place)) return NOT_RESIDENT;
+        for (const reply of changes.replies) this.#sessions.recordForClient(reply);
+        participant.applied = held.id;
+        participant.appliedVersion = place;
+      }
+      participant.held = undefined;
+    }
+    if (compareBatchIds(upTo, participant.finished) > 0) participant.finished = upTo;
+    participant.isDirty = true;
+    const { applied, appliedVersion: version } = participant;
+    return bulk(FINISH_REPLY_CODEC.encode({ applied, version, seeds: context.pages.seedsOf(toSlot(0)) }));
+  }
+
+  /** A delayed message must not lock keys for a batch whose `finish` has come and will not come again. */
+  mayJoin(batch: BatchId): boolean {
+    const { finished, held } = this.#state.participant;
+    return compareBatchIds(batch, finished) > 0 && (held === undefined || compareBatchIds(batch, held.id) === 0);
+  }
+
+  /** Returns undefined if rows are not in memory. All are looked up, so the result does not depend on the cache. */
+  areUnchanged(reads: readonly KeyVersion[]): boolean | undefined {
+    const { context, databases, keyspace, limits } = this.#state;
+    context.begin(limits);
+    let isUnchanged = true;
+    for (const { slot: given, key, version } of reads) {
+      const slot = databases.storedSlotOf(given);
+      const head = keyspace.head(slot, key);
+      if (head === undefined) context.missing.push({ slot, key: context.latin1(key), headOnly: true });
+      else isUnchanged &&= fetchedVersion(this.#state, slot, head) === version;
+    }
+    return context.missing.length > 0 ? undefined : isUnchanged;
+  }
+
+  /**
+   * Whether a client may have seen a key or field as expired that the batch has seen alive. That is impossible for keys
+   * that were locked before they were fetched, because the batch's time is then at least that of the lock.
+   */
+  mayHaveExpired({ validUntilMs, reads }: Prepare): boolean {
+    const { context, participant } = this.#state;
+    return context.nowMs >= validUntilMs && !reads.every((key) => participant.held?.isLocked(key) === true);
+  }
+
+  answeredWrites({ changes }: Prepare): AnsweredWrite[] {
+    return changes.replies.flatMap(({ origin }, index) => {
+      const reply = this.#sessions.admitForClient(origin);
+      return reply === undefined ? [] : [{ index, reply }];
+    });
+  }
+
+  #join(batch: BatchId): HeldBatch {
+    const { context, databases, participant } = this.#state;
+    participant.held ??= new HeldBatch(batch, databases, context.latin1);
+    participant.isDirty = true;
+    return participant.held;
+  }
+}

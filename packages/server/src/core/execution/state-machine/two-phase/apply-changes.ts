@@ -1,0 +1,38 @@
+import { newRow } from "../../../storage/store/index.ts";
+import type { RowChange } from "../../commands/index.ts";
+import type { ScriptTexts } from "../../scripting/index.ts";
+import type { CommandState } from "../command-state.ts";
+import { flushDatabase, swapDatabases } from "../features/databases.ts";
+import { ScriptAction, type ScriptChange, type ShardChanges } from "./changes.ts";
+
+/**
+ * Applies a committed batch's changes to keys and scripts, all at once. No limit applies, because other shards have
+ * applied their part. Returns false, without effect, if rows that it replaces are not in memory.
+ */
+export function applyChanges(state: CommandState, changes: ShardChanges, place: number): boolean {
+  const { context, databases, texts } = state;
+  const rows = changes.rows.map(
+    ({ slot, key, row }): RowChange => ({
+      slot: databases.storedSlotOf(slot),
+      key,
+      row: row && newRow(row.kind, row.expiresAtMs, place, row.payload),
+    }),
+  );
+  if (!context.areResident(rows)) return false;
+  for (const database of changes.flushes) flushDatabase(state, databases.numberOf(database));
+  for (const { slot: given, valueId, pages, unlinked } of changes.values) {
+    const slot = databases.storedSlotOf(given);
+    for (const [number, bytes] of pages) context.pages.putPage(slot, valueId, number, bytes);
+    context.pages.unlink(slot, valueId, unlinked);
+  }
+  context.install(rows);
+  for (const [one, other] of changes.swaps) swapDatabases(state, one, other, place);
+  for (const change of changes.scripts) applyScriptChange(texts, change);
+  return true;
+}
+
+function applyScriptChange(texts: ScriptTexts, { action, sha, text }: ScriptChange): void {
+  if (action === ScriptAction.clear) texts.clear();
+  else if (action === ScriptAction.pin && text !== null) texts.pin(sha, text);
+  else texts.used(sha, text ?? undefined);
+}

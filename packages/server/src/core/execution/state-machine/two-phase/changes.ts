@@ -1,0 +1,151 @@
+import { type ByteReader, type ByteWriter, latin1, latin1Bytes, ShortInput, type Slot } from "../../../base/index.ts";
+import type { UnlinkedPage } from "../../../storage/btree/index.ts";
+import { newRow, type RowKind } from "../../../storage/store/index.ts";
+import { type Reply, type RowChange, replyBytes } from "../../commands/index.ts";
+import type { CommandOrigin } from "../entry.ts";
+import { decodeReply, encodeReply } from "../reply.ts";
+import { piecesOf, ReplyAssembler } from "../reply-pieces.ts";
+import {
+  type NumberedPage,
+  readDatabase,
+  readFlag,
+  readList,
+  readOptionalBlock,
+  readPage,
+  readSlot,
+  writeFlag,
+  writeList,
+  writeOptionalBlock,
+  writePage,
+  writeSlotKey,
+} from "./wire.ts";
+
+/** The changes to the pages of one value. */
+export interface ValueChange {
+  readonly slot: Slot;
+  readonly valueId: number;
+  readonly pages: readonly NumberedPage[];
+  readonly unlinked: readonly UnlinkedPage[];
+}
+
+export const ScriptAction = { use: 1, pin: 2, clear: 3 } as const;
+
+/** A call of `ScriptTexts.used`, `pin` or `clear`. */
+export interface ScriptChange {
+  readonly action: (typeof ScriptAction)[keyof typeof ScriptAction];
+  readonly sha: string;
+  readonly text: Uint8Array | null;
+}
+
+/** A reply that a session keeps for retries. */
+export interface SessionReply {
+  readonly origin: CommandOrigin;
+  readonly slot: Slot;
+  readonly reply: Reply;
+}
+
+/**
+ * The net effect of a batch on one shard. It is applied in the order of these fields, and all databases have the
+ * numbers from before the swaps. Rows get their version when they are applied.
+ */
+export interface ShardChanges {
+  readonly flushes: readonly number[];
+  /** These include the unlinking of the pages of replaced and deleted values. */
+  readonly values: readonly ValueChange[];
+  readonly rows: readonly RowChange[];
+  readonly swaps: readonly (readonly [number, number])[];
+  readonly scripts: readonly ScriptChange[];
+  /** The replies for clients' own sessions. */
+  readonly replies: readonly SessionReply[];
+}
+
+const DELETED = 0;
+const REPLY_PIECE_BYTES: number = 64 * 1024;
+
+function writeRow(out: ByteWriter, change: RowChange): void {
+  const { row } = change;
+  writeSlotKey(out, change);
+  out.u8(row?.kind ?? DELETED);
+  if (row === null) return;
+  out.u64(row.expiresAtMs);
+  out.block(row.payload);
+}
+
+function readRow(input: ByteReader): RowChange {
+  const [slot, key, kind] = [readSlot(input), input.block(), input.u8()];
+  return { slot, key, row: kind === DELETED ? null : newRow(kind as RowKind, input.u64(), 0, input.block()) };
+}
+
+function writeValue(out: ByteWriter, { slot, valueId, pages, unlinked }: ValueChange): void {
+  out.u32(slot);
+  out.u64(valueId);
+  writeList(out, pages, writePage);
+  writeList(out, unlinked, (_, { page, hasMore, hasOverflowPages }) => {
+    out.u32(page);
+    writeFlag(out, hasMore);
+    writeFlag(out, hasOverflowPages);
+  });
+}
+
+const readValue = (input: ByteReader): ValueChange => ({
+  slot: readSlot(input),
+  valueId: input.u64(),
+  pages: readList(input, readPage),
+  unlinked: readList(input, () => ({ page: input.u32(), hasMore: readFlag(input), hasOverflowPages: readFlag(input) })),
+});
+
+function writeScript(out: ByteWriter, { action, sha, text }: ScriptChange): void {
+  out.u8(action);
+  out.block(latin1Bytes(sha));
+  writeOptionalBlock(out, text);
+}
+
+const readScript = (input: ByteReader): ScriptChange => ({
+  action: input.u8() as ScriptChange["action"],
+  sha: latin1(input.block()),
+  text: readOptionalBlock(input),
+});
+
+export function writeSessionReply(out: ByteWriter, { origin, slot, reply }: SessionReply): void {
+  out.u64(origin.session);
+  out.u64(origin.sequence);
+  out.u64(origin.ackedBelow);
+  out.u32(slot);
+  // The pieces of a long reply keep its elements packed.
+  const isLong = replyBytes(reply) > REPLY_PIECE_BYTES;
+  writeFlag(out, isLong);
+  if (isLong) writeList(out, [...piecesOf(reply, REPLY_PIECE_BYTES)], (_, piece) => out.block(piece));
+  else encodeReply(out, reply);
+}
+
+function readPieces(input: ByteReader): Reply {
+  const assembler = new ReplyAssembler();
+  for (const piece of readList(input, () => input.block())) assembler.add(piece);
+  if (assembler.reply === undefined) throw new ShortInput("The last piece of a reply is missing.");
+  return assembler.reply;
+}
+
+export const readSessionReply = (input: ByteReader): SessionReply => ({
+  origin: { session: input.u64(), sequence: input.u64(), ackedBelow: input.u64() },
+  slot: input.u32() as Slot,
+  reply: readFlag(input) ? readPieces(input) : decodeReply(input),
+});
+
+export function writeChanges(out: ByteWriter, changes: ShardChanges): void {
+  writeList(out, changes.flushes, (_, database) => out.u8(database));
+  writeList(out, changes.values, writeValue);
+  writeList(out, changes.rows, writeRow);
+  writeList(out, changes.swaps, (_, pair) => out.bytes(Uint8Array.from(pair)));
+  writeList(out, changes.scripts, writeScript);
+  writeList(out, changes.replies, writeSessionReply);
+}
+
+/** The result holds views of the input. */
+export const readChanges = (input: ByteReader): ShardChanges => ({
+  flushes: readList(input, readDatabase),
+  values: readList(input, readValue),
+  rows: readList(input, readRow),
+  swaps: readList(input, () => [readDatabase(input), readDatabase(input)] as const),
+  scripts: readList(input, readScript),
+  replies: readList(input, readSessionReply),
+});

@@ -1,0 +1,93 @@
+import { EMPTY_BYTES, HEAD_VALUE_BYTES_MAX, type Slot } from "../../../base/index.ts";
+import { idOf } from "../../../storage/btree/index.ts";
+import { newRow, type RowHead, RowKind } from "../../../storage/store/index.ts";
+import { bulk, NOT_RESIDENT, type Reply } from "../../commands/index.ts";
+import type { CommandState } from "../command-state.ts";
+import { FETCH_REPLY_CODEC, type Fetch, type FetchedKey, type KeyQuery } from "./fetch-format.ts";
+import type { NumberedPage } from "./wire.ts";
+
+/** A reply ends with the row or page that reaches this size. The coordinator asks again for the rest. */
+const FETCH_REPLY_BYTES: number = 4 * 1024 * 1024;
+/** The rows and pages that one run asks the store for. Their sizes are unknown until they have been read. */
+const FETCH_MISSES_MAX = 256;
+
+/**
+ * The version by which the coordinator recognizes a row, or 0 if there is none. It is the version that WATCH uses, so
+ * it also changes when SWAPDB puts another row in the key's place.
+ */
+export const fetchedVersion = ({ context }: Pick<CommandState, "context">, slot: Slot, row: RowHead | null): number =>
+  row === null ? 0 : Math.max(row.version, context.lastSwapOf(slot));
+
+/**
+ * One run of the coordinator's fetch. It ignores locks and expiry, and needs no ReadIndex round, because the prepare
+ * validates every row that the batch has used. The caller must have called `context.begin`.
+ */
+export class FetchRun {
+  readonly #state: CommandState;
+  #bytes = 0;
+
+  constructor(state: CommandState) {
+    this.#state = state;
+  }
+
+  run(fetch: Fetch): Reply | typeof NOT_RESIDENT {
+    const { applied, context, texts } = this.#state;
+    const keys: FetchedKey[] = [];
+    for (const query of fetch.keys) {
+      if (this.#isFull()) break;
+      keys.push(this.#fetchKey(query));
+    }
+    if (context.missing.length > 0) return NOT_RESIDENT;
+    const scripts = fetch.scripts.map(({ sha, hasText }) => {
+      const text = texts.get(sha) ?? null;
+      return text !== null && hasText ? EMPTY_BYTES : text;
+    });
+    return bulk(FETCH_REPLY_CODEC.encode({ logTimeMs: applied.logTimeMs, scripts, keys }));
+  }
+
+  #isFull(): boolean {
+    return this.#bytes >= FETCH_REPLY_BYTES || this.#state.context.missing.length >= FETCH_MISSES_MAX;
+  }
+
+  /** If something is not in memory, this records the miss, and the result is meaningless. */
+  #fetchKey(query: KeyQuery): FetchedKey {
+    const { keyspace, databases, context } = this.#state;
+    const { key } = query;
+    const slot = databases.storedSlotOf(query.slot);
+    const head = keyspace.head(slot, key);
+    if (head === undefined) context.missing.push({ slot, key: context.latin1(key), headOnly: true });
+    if (!head) return { row: query.version === 0 ? undefined : null, pages: [] };
+
+    const version = fetchedVersion(this.#state, slot, head);
+    const isUnchanged = version === query.version;
+    const wantsPayload =
+      query.needsValue || head.kind !== RowKind.string || head.payload.length <= HEAD_VALUE_BYTES_MAX;
+    const sendsPayload = wantsPayload && !(isUnchanged && query.hasValue);
+    const sendsPages = isUnchanged && query.pages.length > 0;
+    if (!sendsPayload && !sendsPages) {
+      const lengthOnly = { length: head.payload.length };
+      return { row: isUnchanged ? undefined : newRow(head.kind, head.expiresAtMs, version, lengthOnly), pages: [] };
+    }
+    this.#bytes += head.payload.length;
+    const row = keyspace.get(slot, key, false);
+    if (!row) {
+      context.missing.push({ slot, key: context.latin1(key) });
+      return { row: undefined, pages: [] };
+    }
+    return {
+      row: sendsPayload ? newRow(row.kind, row.expiresAtMs, version, row.payload) : undefined,
+      pages: sendsPages ? this.#fetchPages(slot, idOf(row.payload), query.pages) : [],
+    };
+  }
+
+  #fetchPages(slot: Slot, valueId: number, numbers: readonly number[]): NumberedPage[] {
+    const pages: NumberedPage[] = [];
+    for (const number of numbers) {
+      const bytes = this.#state.context.pages.storedPage(slot, valueId, number) ?? null;
+      this.#bytes += bytes?.length ?? 0;
+      pages.push([number, bytes]);
+      if (this.#isFull()) break;
+    }
+    return pages;
+  }
+}

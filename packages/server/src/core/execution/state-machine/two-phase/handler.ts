@@ -1,0 +1,24 @@
+import { ShortInput } from "../../../base/index.ts";
+import { err, type NOT_RESIDENT, type Reply } from "../../commands/index.ts";
+import type { Codec } from "./operations.ts";
+
+const MALFORMED = err("a message of the coordinator cannot be decoded; the nodes' versions do not fit");
+
+/**
+ * Decodes an argument and handles the message. A malformed one gets an error reply, because an entry that cannot be
+ * applied would stop every replica.
+ */
+export function withDecoded<Message>(
+  { decode }: Codec<Message>,
+  bytes: Uint8Array,
+  handle: (message: Message) => Reply | typeof NOT_RESIDENT,
+): Reply | typeof NOT_RESIDENT {
+  let message: Message;
+  try {
+    message = decode(bytes);
+  } catch (error) {
+    if (error instanceof ShortInput || error instanceof RangeError) return MALFORMED;
+    throw error;
+  }
+  return handle(message);
+}

@@ -1,0 +1,157 @@
+import { ByteReader, ByteWriter, databaseOf, type Slot } from "../../../base/index.ts";
+import type { Databases } from "../databases.ts";
+import type { CommandOrigin } from "../entry.ts";
+import { LOCK_CODEC, type Lock, PREPARE_CODEC, type Prepare } from "./operations.ts";
+import type { BatchId, SlotKey } from "./wire.ts";
+
+/** What a command asks before it looks up a key, while a batch holds locks. Slots have the store's database numbers. */
+export interface LockCheck {
+  blocksKey(slot: Slot, key: Uint8Array): boolean;
+  /** Whether a command that lists or counts keys must not run. */
+  blocksKeyspace(): boolean;
+}
+
+/** The lock check of reads. It records what the running read has met. */
+export class ReadLockCheck implements LockCheck {
+  readonly #batch: HeldBatch;
+  #hasMetChange = false;
+  #hasMetLock = false;
+
+  constructor(batch: HeldBatch) {
+    this.#batch = batch;
+  }
+
+  begin(): this {
+    this.#hasMetChange = false;
+    this.#hasMetLock = false;
+    return this;
+  }
+
+  blocksKey(slot: Slot, key: Uint8Array): boolean {
+    const lock = this.#batch.lockOf(slot, key);
+    this.#hasMetLock ||= lock !== undefined;
+    this.#hasMetChange ||= lock === "changed";
+    return lock === "changed";
+  }
+
+  blocksKeyspace(): boolean {
+    this.#hasMetChange ||= this.#batch.changesKeys;
+    return this.#batch.changesKeys;
+  }
+
+  /**
+   * Whether the read must wait until the batch has finished. The batch may have seen a key alive that has expired since,
+   * and may yet remove its TTL, so a read that has seen an expiry must not report a locked key either.
+   */
+  mustWait(hasSeenExpiry: boolean): boolean {
+    return this.#hasMetChange || (this.#hasMetLock && hasSeenExpiry);
+  }
+}
+
+type KeyLock = "read" | "changed";
+
+const RecordKind = { lock: 1, prepare: 2 } as const;
+
+/**
+ * The batch that holds locks on a shard. A write must not touch any of its keys, even one that does not exist. A read
+ * must not see the old state of a key that the batch changes, because the clients may already have their replies.
+ */
+export class HeldBatch implements LockCheck {
+  readonly id: BatchId;
+  readonly reads: ReadLockCheck = new ReadLockCheck(this);
+  prepared: Prepare | undefined;
+  readonly #databases: Databases;
+  readonly #latin1: (bytes: Uint8Array) => string;
+  /** Look-ups in other slots pass without building the key's name. */
+  readonly #slots: Set<Slot> = new Set();
+  readonly #keys: Map<string, KeyLock> = new Map();
+  #isWholeShard = false;
+  /** The batch flushes or swaps databases. */
+  #changesAll = false;
+  /** The operations that have built this state. Replaying them restores it. */
+  readonly #records: (readonly [kind: number, bytes: Uint8Array])[] = [];
+
+  constructor(id: BatchId, databases: Databases, latin1: (bytes: Uint8Array) => string) {
+    this.id = id;
+    this.#databases = databases;
+    this.#latin1 = latin1;
+  }
+
+  /** Whether committing the batch would change which keys the shard has, or their values. */
+  get changesKeys(): boolean {
+    return this.#changesAll || (this.prepared?.changes.rows.length ?? 0) > 0;
+  }
+
+  lockOf(slot: Slot, key: Uint8Array): KeyLock | undefined {
+    if (this.#changesAll) return "changed";
+    const lock = this.#slots.has(slot) ? this.#keys.get(this.#nameOf(slot, key)) : undefined;
+    return lock ?? (this.#isWholeShard ? "read" : undefined);
+  }
+
+  blocksKey(slot: Slot, key: Uint8Array): boolean {
+    return this.lockOf(slot, key) !== undefined;
+  }
+
+  blocksKeyspace(): boolean {
+    return true;
+  }
+
+  /** The slot has the clients' number of its database. */
+  isLocked({ slot, key }: SlotKey): boolean {
+    return this.blocksKey(this.#databases.storedSlotOf(slot), key);
+  }
+
+  /** Whether the batch is going to take this number of a client's session. */
+  hasSequence({ session, sequence }: Pick<CommandOrigin, "session" | "sequence">): boolean {
+    const replies = this.prepared?.changes.replies ?? [];
+    return replies.some(({ origin }) => origin.session === session && origin.sequence === sequence);
+  }
+
+  /** `lock` is the decoded form of `bytes`, which this object keeps. */
+  lock(lock: Lock, bytes: Uint8Array): void {
+    const count = this.#keys.size;
+    for (const key of lock.keys) this.#add(key, "read");
+    // A repeated operation adds nothing.
+    if (this.#keys.size > count || (lock.isWholeShard && !this.#isWholeShard))
+      this.#records.push([RecordKind.lock, bytes]);
+    this.#isWholeShard ||= lock.isWholeShard;
+  }
+
+  /** `prepare` is the decoded form of `bytes`, and this object keeps both. */
+  prepare(prepare: Prepare, bytes: Uint8Array): void {
+    const { reads, changes } = prepare;
+    for (const key of reads) this.#add(key, "read");
+    for (const key of changes.rows) this.#add(key, "changed");
+    this.#changesAll = changes.flushes.length > 0 || changes.swaps.length > 0;
+    this.prepared = prepare;
+    this.#records.push([RecordKind.prepare, bytes]);
+  }
+
+  #add({ slot: given, key }: SlotKey, lock: KeyLock): void {
+    const slot = this.#databases.storedSlotOf(given);
+    this.#slots.add(slot);
+    this.#keys.set(this.#nameOf(slot, key), lock);
+  }
+
+  #nameOf(slot: Slot, key: Uint8Array): string {
+    return String.fromCharCode(databaseOf(slot)) + this.#latin1(key);
+  }
+
+  encode(): Uint8Array {
+    const out = new ByteWriter(this.#records.reduce((bytes, [, { length }]) => bytes + 5 + length, 0));
+    for (const [kind, bytes] of this.#records) {
+      out.u8(kind);
+      out.block(bytes);
+    }
+    return out.view();
+  }
+
+  /** Restores the state from the result of `encode`. */
+  load(encoded: Uint8Array): void {
+    for (const input = new ByteReader(encoded); input.remaining > 0; ) {
+      const [kind, bytes] = [input.u8(), input.block()];
+      if (kind === RecordKind.lock) this.lock(LOCK_CODEC.decode(bytes), bytes);
+      else this.prepare(PREPARE_CODEC.decode(bytes), bytes);
+    }
+  }
+}

@@ -1,0 +1,231 @@
+/**
+ * The log operations of two-phase commit and their replies (docs/formats/cross-shard.md). Each has a single argument.
+ * All of them are idempotent, so they need no session.
+ */
+
+import { ByteReader, ByteWriter, DATABASES, type GroupId, latin1, latin1Bytes } from "../../../base/index.ts";
+import type { FoundKey } from "../../../storage/store/index.ts";
+import type { Reply } from "../../commands/index.ts";
+import { decodeReply, encodeReply } from "../reply.ts";
+import {
+  readChanges,
+  readSessionReply,
+  type SessionReply,
+  type ShardChanges,
+  writeChanges,
+  writeSessionReply,
+} from "./changes.ts";
+import {
+  type BatchId,
+  readBatchId,
+  readDatabase,
+  readFlag,
+  readList,
+  readSlot,
+  type SlotKey,
+  writeBatchId,
+  writeFlag,
+  writeList,
+  writeSlotKey,
+} from "./wire.ts";
+
+/** Converts a message to bytes and back. `decode` returns views of its input, and throws `ShortInput` if that is malformed. */
+export interface Codec<Message> {
+  encode(message: Message): Uint8Array;
+  decode(bytes: Uint8Array): Message;
+}
+
+export const codec = <Message>(
+  write: (out: ByteWriter, message: Message) => void,
+  read: (input: ByteReader) => Message,
+): Codec<Message> => ({
+  encode(message) {
+    const out = new ByteWriter();
+    write(out, message);
+    return out.view();
+  },
+  decode: (bytes) => read(new ByteReader(bytes)),
+});
+
+/** Locks keys before the coordinator fetches them, so that the batch cannot fail on them. */
+export interface Lock {
+  readonly batch: BatchId;
+  readonly keys: readonly SlotKey[];
+  readonly isWholeShard: boolean;
+  /** The databases whose keys the reply lists. This requires `isWholeShard`. */
+  readonly listed: readonly number[];
+}
+
+export const LOCK_CODEC: Codec<Lock> = codec<Lock>(
+  (out, { batch, keys, isWholeShard, listed }) => {
+    writeBatchId(out, batch);
+    writeList(out, keys, writeSlotKey);
+    writeFlag(out, isWholeShard);
+    writeList(out, listed, (_, database) => out.u8(database));
+  },
+  (input) => ({
+    batch: readBatchId(input),
+    keys: readList(input, () => ({ slot: readSlot(input), key: input.block() })),
+    isWholeShard: readFlag(input),
+    listed: readList(input, readDatabase),
+  }),
+);
+
+export interface LockReply {
+  readonly logTimeMs: number;
+  /** The number of keys in each database. */
+  readonly keyCounts: readonly number[];
+  /** The bytes of scripts that SCRIPT LOAD may still store. */
+  readonly scriptBytesLeft: number;
+  /** The keys of each listed database that have not expired by log time. */
+  readonly lists: readonly (readonly FoundKey[])[];
+}
+
+function writeFoundKey(out: ByteWriter, { slot, key, expiresAtMs }: FoundKey): void {
+  writeSlotKey(out, { slot, key: latin1Bytes(key) });
+  out.u64(expiresAtMs);
+}
+
+const readFoundKey = (input: ByteReader): FoundKey => ({
+  slot: readSlot(input),
+  key: latin1(input.block()),
+  expiresAtMs: input.u64(),
+});
+
+export const LOCK_REPLY_CODEC: Codec<LockReply> = codec<LockReply>(
+  (out, { logTimeMs, keyCounts, scriptBytesLeft, lists }) => {
+    out.u64(logTimeMs);
+    for (const count of keyCounts) out.u64(count);
+    out.u64(scriptBytesLeft);
+    writeList(out, lists, (_, keys) => writeList(out, keys, writeFoundKey));
+  },
+  (input) => ({
+    logTimeMs: input.u64(),
+    keyCounts: Array.from({ length: DATABASES }, () => input.u64()),
+    scriptBytesLeft: input.u64(),
+    lists: readList(input, () => readList(input, readFoundKey)),
+  }),
+);
+
+/** A key that a batch has looked up. The version is 0 if the key did not exist. */
+export interface KeyVersion extends SlotKey {
+  readonly version: number;
+}
+
+/** The first phase. The shard validates what the batch has read, locks it, and stores the changes without applying them. */
+export interface Prepare {
+  readonly batch: BatchId;
+  /** The time by which the batch has judged expiry. */
+  readonly timeMs: number;
+  /** The earliest expiry of a key or field that the batch has seen alive. */
+  readonly validUntilMs: number;
+  readonly reads: readonly KeyVersion[];
+  readonly changes: ShardChanges;
+}
+
+export const PREPARE_CODEC: Codec<Prepare> = codec<Prepare>(
+  (out, { batch, timeMs, validUntilMs, reads, changes }) => {
+    writeBatchId(out, batch);
+    out.u64(timeMs);
+    out.u64(validUntilMs);
+    writeList(out, reads, (_, read) => {
+      writeSlotKey(out, read);
+      out.u64(read.version);
+    });
+    writeChanges(out, changes);
+  },
+  (input) => ({
+    batch: readBatchId(input),
+    timeMs: input.u64(),
+    validUntilMs: input.u64(),
+    reads: readList(input, () => ({ slot: readSlot(input), key: input.block(), version: input.u64() })),
+    changes: readChanges(input),
+  }),
+);
+
+/** A client's write that must not run, because its session has a reply or an error for it. */
+export interface AnsweredWrite {
+  /** The index in `ShardChanges.replies`. */
+  readonly index: number;
+  readonly reply: Reply;
+}
+
+/** The reply to a prepare. A vote against the batch without `answered` writes means a conflict. */
+export interface Vote {
+  readonly isYes: boolean;
+  readonly answered: readonly AnsweredWrite[];
+}
+
+export const VOTE_CODEC: Codec<Vote> = codec<Vote>(
+  (out, { isYes, answered }) => {
+    writeFlag(out, isYes);
+    writeList(out, answered, (_, { index, reply }) => {
+      out.u32(index);
+      encodeReply(out, reply);
+    });
+  },
+  (input) => ({
+    isYes: readFlag(input),
+    answered: readList(input, () => ({ index: input.u32(), reply: decodeReply(input) })),
+  }),
+);
+
+/** The commit record, in the coordinator's own log. */
+export interface Decision {
+  readonly batch: BatchId;
+  readonly participants: readonly GroupId[];
+  /** No batch has stored a value with this id or a higher one. */
+  readonly nextValueId: number;
+  /** The replies for the sessions in which nodes have forwarded the requests. */
+  readonly replies: readonly SessionReply[];
+}
+
+export const DECISION_CODEC: Codec<Decision> = codec<Decision>(
+  (out, { batch, participants, nextValueId, replies }) => {
+    writeBatchId(out, batch);
+    writeList(out, participants, (_, group) => out.u32(group));
+    out.u64(nextValueId);
+    writeList(out, replies, writeSessionReply);
+  },
+  (input) => ({
+    batch: readBatchId(input),
+    participants: readList(input, () => input.u32() as GroupId),
+    nextValueId: input.u64(),
+    replies: readList(input, readSessionReply),
+  }),
+);
+
+/**
+ * The second phase. It ends every batch up to `upTo` on the shard: the batch `committed` is applied, and any other is
+ * discarded. Later locks and prepares of those batches are rejected.
+ */
+export interface Finish {
+  readonly upTo: BatchId;
+  /** The last committed batch in which the shard took part. */
+  readonly committed: BatchId;
+}
+
+export const FINISH_CODEC: Codec<Finish> = codec<Finish>(
+  (out, { upTo, committed }) => {
+    writeBatchId(out, upTo);
+    writeBatchId(out, committed);
+  },
+  (input) => ({ upTo: readBatchId(input), committed: readBatchId(input) }),
+);
+
+export interface FinishReply {
+  /** The last batch that the shard has applied, and the version that its rows got. */
+  readonly applied: BatchId;
+  readonly version: number;
+  /** The shard's seeds for hashing members. */
+  readonly seeds: readonly [number, number];
+}
+
+export const FINISH_REPLY_CODEC: Codec<FinishReply> = codec<FinishReply>(
+  (out, { applied, version, seeds }) => {
+    writeBatchId(out, applied);
+    out.u64(version);
+    for (const seed of seeds) out.u32(seed);
+  },
+  (input) => ({ applied: readBatchId(input), version: input.u64(), seeds: [input.u32(), input.u32()] }),
+);

@@ -1,0 +1,56 @@
+import { ByteReader, ByteWriter, concatBytes } from "../../../base/index.ts";
+import type { Keyspace } from "../../../storage/store/index.ts";
+import type { HeldBatch } from "./held-batch.ts";
+import { type BatchId, compareBatchIds, NO_BATCH, readBatchId, writeBatchId } from "./wire.ts";
+
+const ROW = "batch";
+/** The held batch is stored in rows of this size, named `batch:0`, `batch:1` and so on. */
+const CHUNK_BYTES: number = 1024 * 1024;
+
+const chunkRow = (number: number): string => `${ROW}:${number}`;
+
+/** What a shard remembers of two-phase commit. Most batches finish between two flushes, and are never written out. */
+export class ParticipantState {
+  /** Every batch up to this one has been applied or discarded. */
+  finished: BatchId = NO_BATCH;
+  /** The last batch that was applied, and the version of its rows. */
+  applied: BatchId = NO_BATCH;
+  appliedVersion = 0;
+  held: HeldBatch | undefined;
+  isDirty = false;
+  #storedChunks = 0;
+
+  constructor(keyspace: Pick<Keyspace, "system">, createBatch: (id: BatchId) => HeldBatch) {
+    const row = keyspace.system(ROW);
+    if (row === undefined) return;
+    const input = new ByteReader(row);
+    this.finished = readBatchId(input);
+    this.applied = readBatchId(input);
+    this.appliedVersion = input.u64();
+    const heldId = readBatchId(input);
+    this.#storedChunks = input.u32();
+    if (compareBatchIds(heldId, NO_BATCH) === 0) return;
+    const chunks = Array.from({ length: this.#storedChunks }, (_, at) => keyspace.system(chunkRow(at)) as Uint8Array);
+    this.held = createBatch(heldId);
+    this.held.load(concatBytes(chunks));
+  }
+
+  writeChanges(put: (name: string, bytes: Uint8Array) => void, remove: (name: string) => void): void {
+    if (!this.isDirty) return;
+    this.isDirty = false;
+    const encoded = this.held?.encode();
+    const chunks = Math.ceil((encoded?.length ?? 0) / CHUNK_BYTES);
+    for (let at = 0; encoded !== undefined && at < chunks; at += 1) {
+      put(chunkRow(at), encoded.subarray(at * CHUNK_BYTES, (at + 1) * CHUNK_BYTES));
+    }
+    for (let at = chunks; at < this.#storedChunks; at += 1) remove(chunkRow(at));
+    this.#storedChunks = chunks;
+    const out = new ByteWriter(64);
+    writeBatchId(out, this.finished);
+    writeBatchId(out, this.applied);
+    out.u64(this.appliedVersion);
+    writeBatchId(out, this.held?.id ?? NO_BATCH);
+    out.u32(chunks);
+    put(ROW, out.copy());
+  }
+}

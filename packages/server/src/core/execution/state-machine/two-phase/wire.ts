@@ -1,0 +1,92 @@
+/** Fields that the messages of two-phase commit share (docs/formats/cross-shard.md). */
+
+import {
+  type ByteReader,
+  type ByteWriter,
+  DATABASES,
+  databaseOf,
+  isInAnySlots,
+  ShortInput,
+  type Slot,
+  slot as toSlot,
+} from "../../../base/index.ts";
+
+/** Identifies one attempt to commit a batch. Ids increase, because a coordinator's term does. */
+export interface BatchId {
+  /** The Raft term in which the coordinator leads its group. */
+  readonly term: number;
+  readonly counter: number;
+}
+
+/** This id is lower than that of any batch. */
+export const NO_BATCH: BatchId = { term: 0, counter: 0 };
+
+export const compareBatchIds = (left: BatchId, right: BatchId): number =>
+  left.term - right.term || left.counter - right.counter;
+
+export function writeBatchId(out: ByteWriter, { term, counter }: BatchId): void {
+  out.u64(term);
+  out.u64(counter);
+}
+
+export const readBatchId = (input: ByteReader): BatchId => ({ term: input.u64(), counter: input.u64() });
+
+/** A key with its hash slot and its database. Messages number databases as clients do. */
+export interface SlotKey {
+  readonly slot: Slot;
+  readonly key: Uint8Array;
+}
+
+export function writeSlotKey(out: ByteWriter, { slot, key }: SlotKey): void {
+  out.u32(slot);
+  out.block(key);
+}
+
+export function readSlot(input: ByteReader): Slot {
+  const slot = input.u32() as Slot;
+  if (databaseOf(slot) >= DATABASES || isInAnySlots(slot)) throw new ShortInput(`${slot} is not a slot.`);
+  return toSlot(slot);
+}
+
+export function readDatabase(input: ByteReader): number {
+  const database = input.u8();
+  if (database >= DATABASES) throw new ShortInput(`${database} is not a database.`);
+  return database;
+}
+
+/** Writes a u32 count followed by the items. */
+export function writeList<Item>(
+  out: ByteWriter,
+  items: readonly Item[],
+  write: (out: ByteWriter, item: Item) => void,
+): void {
+  out.u32(items.length);
+  for (const item of items) write(out, item);
+}
+
+export function readList<Item>(input: ByteReader, read: (input: ByteReader) => Item): Item[] {
+  const items: Item[] = [];
+  for (let left = input.u32(); left > 0; left -= 1) items.push(read(input));
+  return items;
+}
+
+export const writeFlag = (out: ByteWriter, flag: boolean): void => out.u8(flag ? 1 : 0);
+export const readFlag = (input: ByteReader): boolean => input.u8() === 1;
+
+/** Writes a flag, followed by a block if the bytes exist. */
+export function writeOptionalBlock(out: ByteWriter, bytes: Uint8Array | null): void {
+  writeFlag(out, bytes !== null);
+  if (bytes !== null) out.block(bytes);
+}
+
+export const readOptionalBlock = (input: ByteReader): Uint8Array | null => (readFlag(input) ? input.block() : null);
+
+/** A B+tree page with its number. The bytes are null for a page that does not exist, or that is deleted. */
+export type NumberedPage = readonly [number: number, bytes: Uint8Array | null];
+
+export function writePage(out: ByteWriter, [number, bytes]: NumberedPage): void {
+  out.u32(number);
+  writeOptionalBlock(out, bytes);
+}
+
+export const readPage = (input: ByteReader): NumberedPage => [input.u32(), readOptionalBlock(input)];

@@ -1,0 +1,213 @@
+import { type GroupId, mark } from "../../base/index.ts";
+import type { Reply } from "../../execution/commands/index.ts";
+import {
+  Batch,
+  type BatchDependencies,
+  BatchFetches,
+  type BatchRequest,
+  partsOf,
+  type ShardFetch,
+} from "../../execution/cross-shard/index.ts";
+import {
+  type BatchId,
+  FETCH,
+  FETCH_CODEC,
+  FETCH_REPLY_CODEC,
+  LOCK,
+  LOCK_CODEC,
+  LOCK_REPLY_CODEC,
+  type Lock,
+  type LockReply,
+  PREPARE,
+  PREPARE_CODEC,
+  PREPARE_GROWING,
+  type SlotKey,
+  VOTE_CODEC,
+} from "../../execution/state-machine/index.ts";
+import type { Participants } from "./participants.ts";
+import type { Task } from "./types.ts";
+
+/** After this many rounds a batch is cut behind its valid requests, so that they do not wait for the others. */
+const BATCH_ROUNDS_MAX = 4;
+/**
+ * A single request fails when it has needed this many rounds and this much time. It holds up all other cross-shard
+ * requests, and its sender gives up after REQUEST_MS_MAX.
+ */
+const REQUEST_ROUNDS_MIN = 16;
+export const REQUEST_ROUNDS_MS_MAX = 5_000;
+
+/**
+ * How an attempt has ended before its decision.
+ * - `prepared`: all participants have voted yes.
+ * - `conflict`: another writer has changed something that the batch has read.
+ * - `failed`: a shard has not answered, or clients' sessions have answered some requests.
+ * - `tooLarge`, `tooSlow`: the batch has exceeded its memory, or its first request has needed too many rounds.
+ */
+export type AttemptOutcome = "prepared" | "conflict" | "failed" | "tooLarge" | "tooSlow";
+
+export interface AttemptOptions {
+  readonly id: BatchId;
+  readonly timeMs: number;
+  /** Lock all keys before fetching them, because the previous attempt had a conflict. */
+  readonly locksFirst: boolean;
+}
+
+/** One attempt to execute a batch and prepare it in all its shards. It has no effect until it is decided. */
+export class Attempt {
+  readonly batch: Batch;
+  /** The shards that may hold locks for this attempt, and so need a `finish`. */
+  readonly joined: Set<GroupId> = new Set();
+  /** The final replies that clients' sessions have given instead of letting the requests run, by request index. */
+  readonly answered: Map<number, Reply> = new Map();
+  rounds = 0;
+  /** The highest log time that a shard has reported. */
+  logTimeMs = 0;
+  readonly #deps: BatchDependencies;
+  readonly #shards: Participants;
+  readonly #options: AttemptOptions;
+  readonly #fetches: BatchFetches;
+  readonly #startedMs: number;
+  readonly #contacted: Set<GroupId> = new Set();
+  /** A shard's log time was ahead of the coordinator's clock when the batch first reached it. */
+  #isClockBehind = false;
+
+  constructor(
+    deps: BatchDependencies,
+    shards: Participants,
+    requests: readonly BatchRequest[],
+    options: AttemptOptions,
+  ) {
+    this.#deps = deps;
+    this.#shards = shards;
+    this.#options = options;
+    this.#startedMs = deps.env.monotonicMs();
+    this.batch = new Batch(deps, requests, options.timeMs);
+    this.#fetches = new BatchFetches(deps, this.batch, options.id.counter);
+  }
+
+  get #elapsedMs(): number {
+    return this.#deps.env.monotonicMs() - this.#startedMs;
+  }
+
+  get #isTooLarge(): boolean {
+    return this.#deps.cache.bytes > this.#deps.cacheBytesMax;
+  }
+
+  *run(): Task<AttemptOutcome> {
+    const { batch } = this;
+    do {
+      batch.runPass();
+      this.rounds += 1;
+      const isFetched = yield* this.#fetchRound();
+      if (this.#isTooLarge) return "tooLarge";
+      if (!isFetched) return "failed";
+      this.followLogTime();
+      if (!batch.isComplete && this.rounds >= BATCH_ROUNDS_MAX) batch.cut();
+      const isSlow = this.rounds >= REQUEST_ROUNDS_MIN && this.#elapsedMs >= REQUEST_ROUNDS_MS_MAX;
+      if (!batch.isComplete && isSlow) return "tooSlow";
+    } while (!batch.isComplete);
+    return yield* this.#prepare();
+  }
+
+  /** Runs the batch again at a later time if a shard may already have shown clients a later state. */
+  followLogTime(): void {
+    const { batch, logTimeMs } = this;
+    if (!this.#isClockBehind && batch.results.every(({ validUntilMs }) => validUntilMs > logTimeMs)) return;
+    mark("coordinator: batch follows a shard's log time");
+    this.#isClockBehind = false;
+    batch.timeMs = logTimeMs;
+    batch.invalidateFrom(0);
+  }
+
+  #noteLogTime(group: GroupId, logTimeMs: number): void {
+    this.logTimeMs = Math.max(this.logTimeMs, logTimeMs);
+    if (this.#contacted.has(group)) return;
+    this.#contacted.add(group);
+    this.#isClockBehind ||= logTimeMs > this.batch.timeMs + this.#elapsedMs + 1;
+  }
+
+  /** Confirms or fetches everything that the last pass has used. Returns false if a shard has failed. */
+  *#fetchRound(): Task<boolean> {
+    const { whole } = this.batch;
+    const listed = whole.wanted;
+    if (listed !== undefined) {
+      mark("coordinator: locks all shards");
+      const replies = yield* this.#lock(
+        this.#shards.all.map((group) => [group, { isWholeShard: true, listed, keys: [] }]),
+      );
+      if (replies === undefined) return false;
+      whole.takeLocked(replies);
+    }
+    this.#fetches.beginRound(this.rounds);
+    for (let fetches = this.#fetches.next(); fetches.length > 0; fetches = this.#fetches.next()) {
+      if (this.#isTooLarge || !(yield* this.#lockKeys(fetches)) || !(yield* this.#fetch(fetches))) return false;
+    }
+    return true;
+  }
+
+  *#lockKeys(fetches: readonly ShardFetch[]): Task<boolean> {
+    if (this.batch.whole.isLocked) return true;
+    const locks = fetches
+      .filter(
+        ({ group, entries }) => entries.length > 0 && (this.#options.locksFirst || this.#shards.isContended(group)),
+      )
+      .map(({ group, message }) => [group, keysLock(message.keys)] as const);
+    if (locks.length > 0) mark("coordinator: locks before it fetches");
+    return (yield* this.#lock(locks)) !== undefined;
+  }
+
+  *#lock(locks: readonly (readonly [GroupId, Omit<Lock, "batch">])[]): Task<LockReply[] | undefined> {
+    const calls = locks.map(([group, lock]) => {
+      this.joined.add(group);
+      return { group, spec: LOCK, bytes: LOCK_CODEC.encode({ ...lock, batch: this.#options.id }) };
+    });
+    const encoded = yield* this.#shards.call(calls);
+    const replies: LockReply[] = [];
+    for (const [at, { group }] of calls.entries()) {
+      const bytes = encoded[at];
+      if (bytes === undefined) return undefined;
+      const reply = LOCK_REPLY_CODEC.decode(bytes);
+      this.#noteLogTime(group, reply.logTimeMs);
+      replies.push(reply);
+    }
+    return replies;
+  }
+
+  *#fetch(fetches: readonly ShardFetch[]): Task<boolean> {
+    const calls = fetches.map(({ group, message }) => ({ group, spec: FETCH, bytes: FETCH_CODEC.encode(message) }));
+    const encoded = yield* this.#shards.call(calls);
+    for (const [at, fetch] of fetches.entries()) {
+      const bytes = encoded[at];
+      if (bytes === undefined) return false;
+      const reply = FETCH_REPLY_CODEC.decode(bytes);
+      this.#noteLogTime(fetch.group, reply.logTimeMs);
+      if (!this.#fetches.take(fetch, reply)) this.#shards.markContended(fetch.group);
+    }
+    return true;
+  }
+
+  *#prepare(): Task<AttemptOutcome> {
+    const { timeMs, results } = this.batch;
+    const validUntilMs = results.reduce((untilMs, one) => Math.min(untilMs, one.validUntilMs), Number.MAX_SAFE_INTEGER);
+    const parts = [...partsOf(this.#deps, this.batch)];
+    const calls = parts.map(([group, { reads, changes, mayGrow }]) => {
+      this.joined.add(group);
+      const bytes = PREPARE_CODEC.encode({ batch: this.#options.id, timeMs, validUntilMs, reads, changes });
+      return { group, spec: mayGrow ? PREPARE_GROWING : PREPARE, bytes };
+    });
+    const encoded = yield* this.#shards.call(calls);
+    let outcome: AttemptOutcome = "prepared";
+    for (const [at, [group, { repliedRequests }]] of parts.entries()) {
+      const bytes = encoded[at];
+      const vote = bytes && VOTE_CODEC.decode(bytes);
+      if (vote?.isYes === true) continue;
+      for (const { index, reply } of vote?.answered ?? []) this.answered.set(repliedRequests[index] as number, reply);
+      const isConflict = vote?.answered.length === 0;
+      if (isConflict) this.#shards.markContended(group);
+      if (outcome !== "conflict") outcome = isConflict ? "conflict" : "failed";
+    }
+    return outcome;
+  }
+}
+
+const keysLock = (keys: readonly SlotKey[]): Omit<Lock, "batch"> => ({ keys, isWholeShard: false, listed: [] });

@@ -1,0 +1,152 @@
+import { mark } from "../../base/index.ts";
+import { err } from "../../execution/commands/index.ts";
+import {
+  type BatchDependencies,
+  cacheWrites,
+  ROW_CACHE_BYTES,
+  RowCache,
+  ScriptTextCache,
+} from "../../execution/cross-shard/index.ts";
+import type { BatchId, Decisions } from "../../execution/state-machine/index.ts";
+import type { Replica, Rerouted } from "../replica/index.ts";
+import { Attempt, type AttemptOutcome, REQUEST_ROUNDS_MS_MAX } from "./attempt.ts";
+import { Commit } from "./commit.ts";
+import { Participants } from "./participants.ts";
+import { BATCH_REQUESTS_MAX, QueuedRequest, RequestQueue } from "./request-queue.ts";
+import type { CoordinatorCounts, CoordinatorDependencies, Task } from "./types.ts";
+
+const TOO_SLOW = err(
+  `the request kept finding further keys on other shards for ${REQUEST_ROUNDS_MS_MAX} ms; nothing was done. Name the keys in KEYS, or give them one hash tag.`,
+);
+const tooLarge = (bytes: number): ReturnType<typeof err> =>
+  err(
+    `a request over several shards may read ${bytes} bytes on this cluster; nothing was done. Give its keys one hash tag, read less at once, or raise memoryMib.`,
+  );
+
+/** The coordinator of one Raft term. It takes the waiting requests as a batch, commits it, and repeats. */
+export class BatchLoop {
+  readonly replica: Replica;
+  readonly term: number;
+  readonly #deps: CoordinatorDependencies;
+  readonly #counts: CoordinatorCounts;
+  readonly #queue: RequestQueue;
+  readonly #shards: Participants;
+  readonly #batchDeps: BatchDependencies;
+  readonly #task: Task<never>;
+  #mayContinue: () => boolean = () => true;
+  #counter = 0;
+  /** The time of the previous batch, or a later log time of a shard. The time of batches never goes back. */
+  #timeMs = 0;
+  #commit: Commit | undefined;
+  /** How the previous attempt has ended. */
+  #previous: AttemptOutcome = "prepared";
+
+  /** The replica must have applied an entry of its own term, so that `decisions` has all commit records. */
+  constructor(deps: CoordinatorDependencies, counts: CoordinatorCounts, replica: Replica, decisions: Decisions) {
+    const { env } = deps;
+    this.replica = replica;
+    this.term = replica.term;
+    this.#deps = deps;
+    this.#counts = counts;
+    this.#queue = new RequestQueue(decisions);
+    const shards = new Participants(deps, decisions, { term: this.term, counter: 0 });
+    this.#shards = shards;
+    this.#batchDeps = {
+      env,
+      shards,
+      cache: new RowCache(
+        (bytes) => env.latin1(bytes),
+        (slot) => shards.shardOf(slot),
+      ),
+      textCache: new ScriptTextCache(),
+      cacheBytesMax: ROW_CACHE_BYTES + deps.batchBytesMax,
+      limits: deps.commandLimits,
+      scripts: deps.scripts(),
+      valueIds: { next: decisions.nextValueId },
+    };
+    this.#task = this.#run();
+  }
+
+  get hasRoom(): boolean {
+    return this.#queue.hasRoom;
+  }
+
+  submit(item: Rerouted): void {
+    const { env } = this.#deps;
+    this.#queue.add(new QueuedRequest(item, env.random32() >>> 0));
+    env.requestIteration();
+  }
+
+  /** Continues the work if what it waits for has happened. One call takes one step, so that others get their turn. */
+  step(): void {
+    if (!this.#mayContinue()) return;
+    this.#mayContinue = this.#task.next().value;
+    if (this.#mayContinue()) this.#deps.env.requestIteration();
+  }
+
+  tick(): void {
+    this.#shards.resendFinishes();
+    this.#commit?.propose();
+  }
+
+  /** Ends the loop for good. The next coordinator releases the locks of an undecided batch. */
+  stop(): void {
+    this.#deps.requests().reroute(this.replica.group, this.#queue.takeAll());
+    // Its requests are older, and rerouting puts them first.
+    this.#commit?.leadershipLost();
+  }
+
+  *#run(): Task<never> {
+    const { env } = this.#deps;
+    for (;;) {
+      yield () => this.#queue.length > 0 && this.#shards.areReady;
+      const selected = this.#queue.select(this.#previous === "tooLarge" ? 1 : BATCH_REQUESTS_MAX, env.monotonicMs());
+      if (selected.length > 0) yield* this.#runBatch(selected);
+      this.#batchDeps.cache.shrink(ROW_CACHE_BYTES);
+      this.#deps.requests().retry(this.replica.group);
+    }
+  }
+
+  *#runBatch(selected: readonly QueuedRequest[]): Task<void> {
+    this.#counter += 1;
+    const id = { term: this.term, counter: this.#counter };
+    const timeMs = Math.max(this.#timeMs, Math.floor(this.#deps.env.wallMs()));
+    const options = { id, timeMs, locksFirst: this.#previous === "conflict" };
+    const attempt = new Attempt(this.#batchDeps, this.#shards, selected, options);
+    this.#previous = yield* attempt.run();
+    this.#timeMs = Math.max(attempt.batch.timeMs, attempt.logTimeMs);
+    this.#counts.rounds += attempt.rounds;
+    const requests = selected.slice(0, attempt.batch.requests.length);
+    if (this.#previous === "prepared") yield* this.#decide(id, attempt, requests);
+    else this.#abort(id, attempt, requests);
+    attempt.batch.close();
+  }
+
+  *#decide(id: BatchId, { batch, joined }: Attempt, requests: readonly QueuedRequest[]): Task<void> {
+    const decision = { batch: id, participants: [...joined], nextValueId: this.#batchDeps.valueIds.next };
+    const commit = new Commit(this.#deps, this.replica, requests, batch.results, decision);
+    this.#queue.remove(requests);
+    this.#commit = commit;
+    commit.propose();
+    yield () => commit.isCommitted;
+    this.#commit = undefined;
+    this.#shards.finish(joined, id, cacheWrites(this.#batchDeps, batch));
+    const counts = this.#counts;
+    counts.batches += 1;
+    counts.requests += requests.length;
+    counts.batchRequestsMax = Math.max(counts.batchRequestsMax, requests.length);
+  }
+
+  /** The requests stay in the queue, except those that their clients' sessions have answered. */
+  #abort(id: BatchId, { joined, answered }: Attempt, requests: readonly QueuedRequest[]): void {
+    mark("coordinator: attempt aborted");
+    this.#counts.retries += 1;
+    this.#shards.finish(joined, id);
+    const first = requests[0] as QueuedRequest;
+    if (this.#previous === "tooSlow") first.fixedReply = TOO_SLOW;
+    if (this.#previous === "tooLarge" && requests.length === 1) first.fixedReply = tooLarge(this.#deps.batchBytesMax);
+    const replies = Array.from(answered, ([index, reply]) => [requests[index] as QueuedRequest, reply] as const);
+    this.#queue.remove(replies.map(([queued]) => queued));
+    for (const [{ request }, reply] of replies) request.complete(reply);
+  }
+}

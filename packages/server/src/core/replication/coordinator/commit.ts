@@ -1,0 +1,87 @@
+import { mark, slot as toSlot } from "../../base/index.ts";
+import { INDETERMINATE, isWrite, type Reply } from "../../execution/commands/index.ts";
+import type { RequestResult } from "../../execution/cross-shard/index.ts";
+import { DECIDE, DECISION_CODEC, type Decision } from "../../execution/state-machine/index.ts";
+import type { Replica } from "../replica/index.ts";
+import type { QueuedRequest } from "./request-queue.ts";
+import type { CoordinatorDependencies } from "./types.ts";
+
+const NO_SLOT = toSlot(0);
+
+/**
+ * The commit record of a prepared batch, from its proposal until its requests are answered. Once it has been proposed,
+ * only the log decides, so this object outlives the leadership if it has to.
+ */
+export class Commit {
+  isCommitted = false;
+  readonly #deps: CoordinatorDependencies;
+  readonly #replica: Replica;
+  readonly #requests: readonly QueuedRequest[];
+  readonly #results: readonly RequestResult[];
+  readonly #args: readonly Uint8Array[];
+  #isInFlight = false;
+  /** A proposal has ended without telling whether it is committed. */
+  #isUncertain = false;
+  #hasLostLeadership = false;
+
+  constructor(
+    deps: CoordinatorDependencies,
+    replica: Replica,
+    requests: readonly QueuedRequest[],
+    results: readonly RequestResult[],
+    decision: Omit<Decision, "replies">,
+  ) {
+    this.#deps = deps;
+    this.#replica = replica;
+    this.#requests = requests;
+    this.#results = results;
+    const replies = requests.flatMap(({ nodeOrigin: origin, slot }, at) =>
+      origin === undefined ? [] : [{ origin, slot, reply: (results[at] as RequestResult).reply }],
+    );
+    this.#args = [DECISION_CODEC.encode({ ...decision, replies })];
+  }
+
+  /** Proposes the record unless a proposal is in flight. Call this again on every tick until it is committed. */
+  propose(): void {
+    if (this.#isInFlight || this.isCommitted) return;
+    this.#isInFlight = true;
+    const args = this.#args;
+    const complete = (reply?: Reply): void => this.#onOutcome(reply);
+    const request = { spec: DECIDE, args, slot: NO_SLOT, redirect: false, stale: false, complete };
+    this.#replica.requests.submitWrite({ ...request, returnToSender: complete }, args);
+  }
+
+  leadershipLost(): void {
+    this.#hasLostLeadership = true;
+    if (!this.#isInFlight && !this.isCommitted) this.#giveUp();
+  }
+
+  /** Without a reply, the proposal has certainly had no effect. */
+  #onOutcome(reply: Reply | undefined): void {
+    this.#isInFlight = false;
+    if (reply !== undefined && reply.type !== "error") return this.#answer();
+    this.#isUncertain ||= reply?.kind === INDETERMINATE.kind;
+    if (this.#hasLostLeadership) this.#giveUp();
+  }
+
+  #answer(): void {
+    const scripts = this.#deps.scripts();
+    this.isCommitted = true;
+    for (const [at, { request }] of this.#requests.entries()) {
+      const { reply, effects } = this.#results[at] as RequestResult;
+      for (const effect of effects) scripts.onEffect(effect);
+      request.complete(reply);
+    }
+    this.#deps.env.requestIteration();
+  }
+
+  #giveUp(): void {
+    mark("coordinator: leadership lost before the decision");
+    const isUnknown = ({ spec }: QueuedRequest): boolean => this.#isUncertain && isWrite(spec);
+    for (const queued of this.#requests) if (isUnknown(queued)) queued.request.complete(INDETERMINATE);
+    this.#deps.requests().reroute(
+      this.#replica.group,
+      this.#requests.filter((queued) => !isUnknown(queued)),
+    );
+  }
+}

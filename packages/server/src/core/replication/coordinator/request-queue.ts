@@ -1,0 +1,125 @@
+import { mark, REQUEST_MS_MAX, utf8 } from "../../base/index.ts";
+import { errorReply, type Reply } from "../../execution/commands/index.ts";
+import type { BatchRequest } from "../../execution/cross-shard/index.ts";
+import { type CommandOrigin, type Decisions, REFUSE } from "../../execution/state-machine/index.ts";
+import type { Request, Rerouted } from "../replica/index.ts";
+
+const MIB = 1024 * 1024;
+/** The requests, and their bytes, that may wait for a batch. Further requests wait in the router. */
+const QUEUE_REQUESTS_MAX = 16_384;
+const QUEUE_BYTES_MAX: number = 64 * MIB;
+export const BATCH_REQUESTS_MAX = 512;
+
+const NOT_BEGUN: Reply = errorReply(
+  "CLUSTERDOWN",
+  "The coordinator could not run the request in time: it had no effect",
+);
+
+/** A request that waits for a batch, or is in one that has not been decided. */
+export class QueuedRequest implements BatchRequest, Rerouted {
+  readonly request: Request;
+  readonly spec: Request["spec"];
+  readonly slot: Request["slot"];
+  readonly args: readonly Uint8Array[];
+  readonly arrivedMs: number;
+  readonly seed: number;
+  readonly bytes: number;
+  readonly clientOrigin: CommandOrigin | undefined;
+  /** The session in which a node has forwarded the request. The coordinator's group keeps it. */
+  readonly nodeOrigin: CommandOrigin | undefined;
+  fixedReply: Reply | undefined;
+
+  constructor({ request, args, arrivedMs }: Rerouted, seed: number) {
+    const { spec, slot, origin } = request;
+    this.request = request;
+    this.spec = spec;
+    this.slot = slot;
+    this.args = args;
+    this.arrivedMs = arrivedMs;
+    this.seed = seed;
+    this.bytes = args.reduce((bytes, { length }) => bytes + length, 0);
+    this.clientOrigin = origin?.isFromClient === true ? origin : undefined;
+    this.nodeOrigin = origin?.isFromClient === true ? undefined : origin;
+    // The router's rejection of a request in a session takes the request's number, in its turn.
+    const [kind, text] = args as [Uint8Array, Uint8Array];
+    if (spec === REFUSE) this.fixedReply = errorReply(utf8(kind), utf8(text));
+  }
+}
+
+/** The requests of a coordinator in the order of their arrival. They stay in the queue until their batch is decided. */
+export class RequestQueue {
+  readonly #decisions: Decisions;
+  #requests: QueuedRequest[] = [];
+  #bytes = 0;
+
+  constructor(decisions: Decisions) {
+    this.#decisions = decisions;
+  }
+
+  get length(): number {
+    return this.#requests.length;
+  }
+
+  get hasRoom(): boolean {
+    return this.#requests.length < QUEUE_REQUESTS_MAX && this.#bytes < QUEUE_BYTES_MAX;
+  }
+
+  add(request: QueuedRequest): void {
+    this.#requests.push(request);
+    this.#bytes += request.bytes;
+  }
+
+  /**
+   * Returns the requests of the next batch, which may be none. On the way it answers those that have waited too long,
+   * and those that their node's session does not let run. The previous decision must have been applied.
+   */
+  select(countMax: number, nowMs: number): QueuedRequest[] {
+    const selected: QueuedRequest[] = [];
+    const answered = new Map<QueuedRequest, Reply | undefined>();
+    const pending = new Map<number, number>();
+    const numbers = new Set<string>();
+    for (const queued of this.#requests) {
+      if (selected.length >= countMax) break;
+      const { nodeOrigin, clientOrigin, slot } = queued;
+      const origin = nodeOrigin ?? clientOrigin;
+      const number = origin && `${nodeOrigin === undefined ? slot : ""} ${origin.session} ${origin.sequence}`;
+      // A second copy of a write waits for the next batch, where it finds the stored reply.
+      if (number !== undefined && numbers.has(number)) break;
+      const before = pending.get(nodeOrigin?.session ?? 0) ?? 0;
+      const reply = nodeOrigin && this.#decisions.replyWithoutRunning(nodeOrigin, before);
+      if (reply !== undefined || nowMs - queued.arrivedMs > REQUEST_MS_MAX) {
+        answered.set(queued, reply);
+        continue;
+      }
+      if (number !== undefined) numbers.add(number);
+      if (nodeOrigin !== undefined) pending.set(nodeOrigin.session, before + 1);
+      selected.push(queued);
+    }
+    this.remove(answered.keys());
+    for (const [{ request }, reply] of answered) answer(request, reply);
+    return selected;
+  }
+
+  remove(requests: Iterable<QueuedRequest>): void {
+    const removed = new Set(requests);
+    if (removed.size === 0) return;
+    for (const { bytes } of removed) this.#bytes -= bytes;
+    this.#requests = this.#requests.filter((queued) => !removed.has(queued));
+  }
+
+  takeAll(): QueuedRequest[] {
+    const all = this.#requests;
+    this.#requests = [];
+    this.#bytes = 0;
+    return all;
+  }
+}
+
+/** Without a reply, the request has waited too long. */
+function answer(request: Request, reply: Reply | undefined): void {
+  if (reply !== undefined) return request.complete(reply);
+  mark("coordinator: request waited too long");
+  // A reply to a forwarded write would use up a sequence number that the session has never seen.
+  if (request.returnToSender !== undefined) request.returnToSender();
+  else request.complete(NOT_BEGUN);
+}

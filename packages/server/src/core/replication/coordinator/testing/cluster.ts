@@ -1,0 +1,181 @@
+import { type GroupId, groupId, hashSlotOf, latin1Bytes, SLOT_COUNT, type Slot, slot } from "../../../base/index.ts";
+import {
+  type CommandSpec,
+  commandByName,
+  errorReply,
+  type Reply,
+  shardCommandOf,
+  TransactionEncoder,
+  transactions,
+  validateCommand,
+} from "../../../execution/commands/index.ts";
+import { shown } from "../../../execution/commands/testing/rows.ts";
+import { testEngine } from "../../../execution/scripting/testing/engine.ts";
+import { COMMAND_LIMITS, type CommandOrigin, FETCH, Opcode } from "../../../execution/state-machine/index.ts";
+import type { Request, Rerouted } from "../../replica/index.ts";
+import { Coordinator } from "../coordinator.ts";
+import type { CoordinatorDependencies } from "../types.ts";
+import { TestShard } from "./shard.ts";
+
+/** A command as its arguments, or a transaction as a list of commands. */
+export type Job =
+  | readonly string[]
+  | { readonly exec: readonly (readonly string[])[]; readonly watched?: Record<string, number> };
+
+export interface Parsed {
+  readonly spec: CommandSpec;
+  readonly slot: Slot;
+  readonly args: readonly Uint8Array[];
+}
+
+const ONE_SHARD = (): GroupId => groupId(1);
+
+function parseCommand([name = "", ...rest]: readonly string[]): Omit<Parsed, "slot"> {
+  const args = rest.map(latin1Bytes);
+  return { spec: shardCommandOf(commandByName(latin1Bytes(name)) as CommandSpec, args), args };
+}
+
+/** Returns undefined for a job that a node would reject. */
+export function parse(job: Job): Parsed | undefined {
+  let command: Omit<Parsed, "slot">;
+  if ("exec" in job) {
+    const encoder = new TransactionEncoder();
+    for (const one of job.exec) {
+      const parsed = parse(one);
+      if (parsed !== undefined) encoder.add(parsed.spec.opcode, parsed.args, 0);
+    }
+    const watched = Object.entries(job.watched ?? {}).map(([key, version]) => ({ key: latin1Bytes(key), version }));
+    command = { spec: transactions.grow, args: [encoder.finish(watched, 0)] };
+  } else command = parseCommand(job);
+  const at = validateCommand(command.spec, command.args, ONE_SHARD);
+  return typeof at === "number" ? { ...command, slot: at } : undefined;
+}
+
+/** A real coordinator and real state machines. The test decides when each message is delivered. */
+export class TestCluster {
+  readonly clock: { nowMs: number } = { nowMs: 1_000_000 };
+  readonly shards: TestShard[];
+  /** The coordinator's own group. */
+  readonly own: TestShard;
+  readonly coordinator: Coordinator;
+  /** The messages in flight, with the decision's proposal. */
+  readonly messages: { readonly group: GroupId; readonly request: Request }[] = [];
+  /** These shards answer every message with the error. */
+  readonly failures: Map<GroupId, (spec: CommandSpec) => string | undefined> = new Map();
+  readonly #rerouted: Rerouted[] = [];
+  readonly #replica: { term: number };
+  #random = 0;
+
+  constructor(count: number, seedOf: (shard: number) => number = () => 1, batchBytesMax: number = 2 ** 28) {
+    const groups = Array.from({ length: count }, (_, at) => groupId(at + 1));
+    this.shards = groups.map(
+      (group) => new TestShard(group, (at) => this.shardOf(at).group, this.clock, seedOf(group)),
+    );
+    const own = new TestShard(groupId(count + 1), ONE_SHARD, this.clock, 1);
+    this.own = own;
+    const send = (group: GroupId, request: Request): void => void this.messages.push({ group, request });
+    const replica = {
+      group: own.group,
+      leads: true,
+      term: 1,
+      get stateMachine() {
+        return own.machine;
+      },
+      requests: { submitWrite: (request: Request) => send(own.group, request) },
+    };
+    this.#replica = replica;
+    const now = (): number => this.clock.nowMs;
+    const random32 = (): number => (this.#random += 1);
+    this.coordinator = new Coordinator({
+      env: { ...own.world.env, wallMs: now, monotonicMs: now, random32, requestIteration: () => undefined },
+      map: {
+        current: { shards: groups.map((group) => ({ group })), coordinator: own.group },
+        shardOf: (at: Slot) => this.shardOf(at).group,
+      },
+      replicas: new Map([[own.group, replica]]),
+      requests: () => ({
+        route: send,
+        reroute: (_: GroupId, items: Rerouted[]) => this.#rerouted.unshift(...items),
+        retry: () => undefined,
+      }),
+      scripts: () => ({ engine: testEngine, onEffect: () => undefined }),
+      commandLimits: COMMAND_LIMITS,
+      batchBytesMax,
+      warnings: { log: () => undefined },
+    } as unknown as CoordinatorDependencies);
+    this.settle();
+  }
+
+  shardOf(at: Slot): TestShard {
+    return this.shards[Math.floor((hashSlotOf(at) * this.shards.length) / SLOT_COUNT)] as TestShard;
+  }
+
+  submit(parsed: Parsed, complete: (reply: Reply) => void, origin?: CommandOrigin): void {
+    const request = { ...parsed, origin, redirect: false, stale: false, complete };
+    this.#rerouted.push({ request, args: parsed.args, arrivedMs: this.clock.nowMs });
+  }
+
+  /** Lets the coordinator work until it has sent a message or is idle. */
+  work(): void {
+    for (let step = 0; step < 3; step += 1) {
+      this.coordinator.runIteration();
+      for (const { request, args, arrivedMs } of this.#rerouted.splice(0))
+        this.coordinator.submit(request, args, arrivedMs);
+    }
+  }
+
+  /** Delivers one message in flight. */
+  deliver(at = 0): void {
+    const [{ group, request }] = this.messages.splice(at, 1) as [(typeof this.messages)[number]];
+    const shard = this.shards[group - 1] ?? this.own;
+    const { spec, args } = request;
+    const failure = this.failures.get(group)?.(spec);
+    if (failure !== undefined) return request.complete(errorReply(failure, "injected"));
+    request.complete(
+      spec === FETCH ? (shard.read(spec, slot(0), args) as Reply) : shard.apply(spec.opcode, slot(0), args),
+    );
+  }
+
+  /** Runs until no message is in flight, or until the next one is one of `before`. */
+  settle(before?: CommandSpec): void {
+    for (let idle = 0; idle < 3; ) {
+      this.work();
+      idle = this.messages.length === 0 ? idle + 1 : 0;
+      if (this.messages[0]?.request.spec.name === before?.name && before !== undefined) return;
+      if (idle === 0) this.deliver();
+    }
+  }
+
+  /** Another term begins. A decision in flight is lost, and the messages to shards stay in flight. */
+  failOver(): void {
+    this.#replica.term += 1;
+    this.own.term += 1;
+    this.coordinator.checkLeadership();
+    const at = this.messages.findIndex(({ group }) => group === this.own.group);
+    if (at >= 0) this.messages.splice(at, 1)[0]?.request.returnToSender?.();
+    this.own.apply(Opcode.time, slot(0), []);
+    this.own.restart();
+  }
+
+  /** Runs a job on the coordinator. */
+  run(job: Job | string, origin?: CommandOrigin): string {
+    let reply = "no reply";
+    this.submit(
+      parse(typeof job === "string" ? job.split(" ") : job) as Parsed,
+      (given) => (reply = shown(given)),
+      origin,
+    );
+    this.settle();
+    return reply;
+  }
+
+  /** Runs a command on the shard of its first key. */
+  direct(job: readonly string[] | string, origin?: CommandOrigin): string {
+    const { spec, slot: at, args } = parse(typeof job === "string" ? job.split(" ") : job) as Parsed;
+    const shard = this.shardOf(at);
+    const reply = spec.flags.includes("write")
+      ? shard.apply(spec.opcode, at, args, origin)
+      : shard.read(spec, at, args);
+    return reply === undefined ? "waits" : shown(reply);
+  }
+}

@@ -1,0 +1,131 @@
+import { type GroupId, index, LEVEL_NEWEST, replicaId, type Slot, slot, term } from "../../../base/index.ts";
+import type { RangeResult } from "../../../env/index.ts";
+import { type CommandSpec, commandByOpcode, type Reply, type ShardOf } from "../../../execution/commands/index.ts";
+import { testEngine } from "../../../execution/scripting/testing/engine.ts";
+import {
+  type CommandOrigin,
+  EntryEncoder,
+  encodeLevel,
+  initialSystemRows,
+  Opcode,
+  ShardStateMachine,
+} from "../../../execution/state-machine/index.ts";
+import { EntryKind } from "../../../raft/index.ts";
+import type { Keyspace, Pins } from "../../../storage/store/index.ts";
+import { keyClass, keyspaceStart, RowClass } from "../../../storage/store/layout.ts";
+import { World } from "../../../storage/store/testing/world.ts";
+
+const CACHE_BYTES = 8 * 1024 * 1024;
+
+/** A shard's state machine on a store of its own, without Raft. Every command is an entry. */
+export class TestShard {
+  readonly group: GroupId;
+  world: World = new World();
+  machine!: ShardStateMachine;
+  term = 1;
+  #keyspace!: Keyspace;
+  readonly #shardOf: ShardOf;
+  readonly #clock: { readonly nowMs: number };
+
+  constructor(group: GroupId, shardOf: ShardOf, clock: { readonly nowMs: number }, seed: number) {
+    this.group = group;
+    this.#shardOf = shardOf;
+    this.#clock = clock;
+    this.#open();
+    const seeds = new Uint8Array(Uint32Array.of(seed, seed * 7919).buffer);
+    this.apply(Opcode.level, slot(0), [encodeLevel(LEVEL_NEWEST), seeds]);
+  }
+
+  #open(): void {
+    const store = this.world.open(CACHE_BYTES);
+    const system = initialSystemRows([replicaId(1)]);
+    const keyspace =
+      store.keyspaces[0] ??
+      this.world.get<Keyspace>((done) => store.createKeyspace(this.group, replicaId(1), system, done));
+    const scripts = { engine: testEngine, shardOf: this.#shardOf, onEffect: () => undefined };
+    const machine = new ShardStateMachine(this.world.env, keyspace, commandByOpcode, undefined, {}, scripts);
+    this.#keyspace = keyspace;
+    this.machine = machine;
+    keyspace.setOwner({
+      get hasRows() {
+        return machine.hasRows;
+      },
+      isOnlyCopy: false,
+      onFreeze: () => machine.freeze(),
+      onDurable: () => undefined,
+      onFlushedToTables: () => undefined,
+      onCorruption: (error) => {
+        throw error;
+      },
+    });
+  }
+
+  /** Starts again from the stored state, with an empty cache. */
+  restart(): void {
+    this.world.done((done) => this.world.store?.flush(done));
+    this.world.settle();
+    this.world = this.world.crash();
+    this.#open();
+  }
+
+  /** The number of B+tree pages in database 0 of the engine. */
+  storedPages(): number {
+    this.restart();
+    const { id } = this.#keyspace;
+    const range = { from: keyspaceStart(id), to: keyspaceStart(id + 1), rowsMax: 1e9, bytesMax: 1e12, values: false };
+    const { rows } = this.world.get<RangeResult>((done) => this.world.engine.range(range, done));
+    return rows.filter(([key]) => keyClass(key) === RowClass.page).length;
+  }
+
+  apply(opcode: number, at: Slot, args: readonly Uint8Array[], origin?: CommandOrigin): Reply {
+    const encoder = new EntryEncoder();
+    encoder.add(opcode, at, origin, args);
+    const { machine } = this;
+    const data = encoder.finish(this.#clock.nowMs);
+    const entry = { index: index(machine.applied.index + 1), term: term(this.term), kind: EntryKind.normal, data };
+    let reply: Reply | undefined;
+    const pins: Pins[] = [];
+    for (;;) {
+      const missing = machine.apply(entry, { reply: (_, given) => (reply = given) });
+      this.#keyspace.applied(machine.applied.index);
+      if (missing === undefined) break;
+      if (machine.keysNeeded !== undefined) this.#listKeys(machine.keysNeeded);
+      else pins.push(this.world.get<Pins>((done) => this.#keyspace.fetch(missing, done)));
+    }
+    for (const each of pins) each.release();
+    return reply as Reply;
+  }
+
+  #listKeys(number: number): void {
+    const range = { after: { slot: slot(0), key: undefined }, toSlot: slot(16_383), keysMax: 1e6, withExpiries: true };
+    const { store } = this.world;
+    const database = this.#keyspace.database(number)!;
+    const page = this.world.get<{ keys: never[] }>((done) => store?.keys(database, range, done as never));
+    this.machine.takeKeys(number, page.keys);
+  }
+
+  /** Runs a linearizable read. Returns undefined if it has to wait for a batch. */
+  read(spec: CommandSpec, at: Slot, args: readonly Uint8Array[]): Reply | undefined {
+    const { reads } = this.machine;
+    const pins: Pins[] = [];
+    for (;;) {
+      const reply = reads.run(
+        spec,
+        at,
+        args,
+        this.#clock.nowMs,
+        Number.POSITIVE_INFINITY,
+        1,
+        undefined,
+        undefined,
+        true,
+      );
+      if (typeof reply !== "symbol" || reads.locked) {
+        for (const each of pins) each.release();
+        return typeof reply === "symbol" ? undefined : reply;
+      }
+      const { missing } = reads;
+      pins.push(this.world.get<Pins>((done) => this.#keyspace.fetch(missing, done)));
+    }
+  }
+}
