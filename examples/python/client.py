@@ -14,8 +14,8 @@ import grpc
 import kvstore_pb2
 import kvstore_pb2_grpc
 
-# By default gRPC receives at most 4 MiB, but a value can be 8 MiB long.
-MESSAGE_BYTES_MAX = 9 * 1024 * 1024
+# By default gRPC receives at most 4 MiB, but a value can be 128 MiB long.
+MESSAGE_BYTES_MAX = 129 * 1024 * 1024
 # How long to wait for a connection to one node before trying the next, in seconds.
 CONNECT_SECONDS = 1.0
 

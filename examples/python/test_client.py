@@ -140,10 +140,10 @@ class Cluster(unittest.TestCase):
             self.assertTrue(self.store.get(key) == value, key)
 
     def test_refusals_are_errors(self):
-        with self.assertRaisesRegex(StoreError, "key is 1025 bytes long"):
-            self.store.get("k" * 1025)
-        with self.assertRaisesRegex(StoreError, "value is 8388609 bytes long"):
-            self.store.put("python:k", "x" * (VALUE_BYTES_MAX + 1))
+        with self.assertRaisesRegex(StoreError, "key is 16385 bytes long"):
+            self.store.get("k" * 16385)
+        with self.assertRaisesRegex(StoreError, "an argument is 134217729 bytes long"):
+            self.store.put("python:k", "x" * (128 * 1024 * 1024 + 1))
 
     def test_many_threads_on_one_client(self):
         def one(n: int) -> str | None:

@@ -17,7 +17,7 @@ import { fileURLToPath } from "node:url";
 import { RespError } from "@sherd/client";
 import { SherdProcess } from "@sherd/testkit";
 import { expect, onTestFinished, test } from "vitest";
-import { KEY_BYTES_MAX, VALUE_BYTES_MAX } from "../../packages/server/src/core/base/index.ts";
+import { KEY_BYTES_MAX, REQUEST_LIMITS, VALUE_BYTES_MAX } from "../../packages/server/src/core/base/index.ts";
 import { SEGMENT_HEADER_BYTES } from "../../packages/server/src/core/storage/wal/format.ts";
 import { TestCluster } from "../harness/cluster.ts";
 import { keysOfShards, Load } from "../harness/load.ts";
@@ -250,9 +250,9 @@ test("an oversized key or value gets a clear error and nothing else; the largest
   const longKey = await set("k".repeat(KEY_BYTES_MAX + 1), bytes("v"));
   expect(longKey).toBeInstanceOf(RespError);
   expect((longKey as RespError).message).toMatch(new RegExp(`${KEY_BYTES_MAX}`));
-  const longValue = await set("k", new Uint8Array(VALUE_BYTES_MAX + 1));
+  const longValue = await set("k", new Uint8Array(REQUEST_LIMITS.argumentBytesMax + 1));
   expect(longValue).toBeInstanceOf(RespError);
-  expect((longValue as RespError).message).toMatch(new RegExp(`${VALUE_BYTES_MAX}`));
+  expect((longValue as RespError).message).toMatch(new RegExp(`${REQUEST_LIMITS.argumentBytesMax}`));
   expect(await connections.call(bytes("k"), ["EXISTS", "k"])).toBe(0);
 
   expect(await set("k".repeat(KEY_BYTES_MAX), bytes("v"))).toBe("OK");

@@ -35,7 +35,7 @@ test("the Python client, on a node that is killed and started again", { timeout:
   await eventually("the log of the calls", 60_000, () => {
     const lines = callsIn(cluster.log(NODE));
     expect(lines).toContainEqual({ method: "Get", keyBytes: 12, result: "ok", ms: expect.any(Number) });
-    expect(lines).toContainEqual({ method: "Get", keyBytes: 1025, result: "ERR", ms: expect.any(Number) });
+    expect(lines).toContainEqual({ method: "Get", keyBytes: 16385, result: "ERR", ms: expect.any(Number) });
     return true;
   });
 

@@ -1,6 +1,6 @@
 import { randomBytes } from "node:crypto";
 import { addressName, keySlot } from "@sherd/client";
-import { KEY_BYTES_MAX } from "../../core/base/index.ts";
+import { LEVEL_2_REQUEST_LIMITS } from "../../core/base/index.ts";
 import type { Store } from "./store.ts";
 
 /* Key names that are made to fall into a given slot. */
@@ -29,8 +29,8 @@ export function keyOfEachServer(store: Store): Buffer[] {
 
 const RUN_ID = randomBytes(8).toString("hex");
 let stagingNames = 0;
-/** Leaves space for a hash tag, the marker, the run's id and two counters. */
-const STAGING_PREFIX_BYTES_MAX = KEY_BYTES_MAX - 80;
+/** Leaves space for a hash tag, the marker, the run's id and two counters, also on a target that is not upgraded. */
+const STAGING_PREFIX_BYTES_MAX = LEVEL_2_REQUEST_LIMITS.keyBytesMax - 80;
 const OPENING_BRACE = 0x7b;
 
 /**

@@ -1,5 +1,5 @@
 import { RespError } from "@sherd/client";
-import { SherdError, STRING_BYTES_MAX, VALUE_BYTES_MAX } from "../../core/base/index.ts";
+import { LEVEL_2_REQUEST_LIMITS, SherdError, STRING_BYTES_MAX, VALUE_BYTES_MAX } from "../../core/base/index.ts";
 import { Budget } from "./budget.ts";
 import { digestOf } from "./digest.ts";
 import { IN_FLIGHT_BYTES_MAX, KEY_COST_BYTES, SCRIPT_COMMAND_WORDS_MAX, UNSPOOLED_BYTES_MAX } from "./limits.ts";
@@ -114,9 +114,10 @@ export class Writer implements Sink {
     const reader = await this.#readerOf(record.database);
     const { key, value } = record;
     const reason =
-      value instanceof ChunkedValue
+      (await whyKeyTooLong(key, reader.source.store)) ??
+      (value instanceof ChunkedValue
         ? (whyUnstorable(value, reader.source) ?? (await whyTooLarge(key, value, reader.source.store)))
-        : undefined;
+        : undefined);
     if (reason !== undefined) return this.leaveOut({ ...record, reason });
 
     let commits = 0;
@@ -139,6 +140,14 @@ export class Writer implements Sink {
 const STEP_OVERHEAD_BYTES = 64;
 /** A script runs by the rules of its shard's format level, and only level 3 accepts this offset. */
 const LEVEL_PROBE = `return redis.pcall('getbit', KEYS[1], '${STRING_BYTES_MAX * 8 - 1}')`;
+
+async function whyKeyTooLong(key: Uint8Array, store: Store): Promise<string | undefined> {
+  const { keyBytesMax } = LEVEL_2_REQUEST_LIMITS;
+  if (store.topology.kind !== "sherd" || key.length <= keyBytesMax) return undefined;
+  const reply = await store.call(key, ["EXISTS", key]);
+  if (!(reply instanceof RespError) || !/key is \d+ bytes long/.test(reply.message)) return undefined;
+  return `the target stores keys of up to ${keyBytesMax} bytes until it is upgraded`;
+}
 
 async function whyTooLarge(key: Uint8Array, value: ChunkedValue, store: Store): Promise<string | undefined> {
   const isString = value.type === "string";

@@ -1,5 +1,5 @@
 import { randomBytes } from "node:crypto";
-import { type GroupId, isLargeRequest, type Slot } from "../../core/base/index.ts";
+import { type GroupId, type Slot } from "../../core/base/index.ts";
 import type { User } from "../../core/execution/acl/index.ts";
 import {
   arityFits,
@@ -60,7 +60,6 @@ export class CommandWork {
 
   /** Applies the limits of the RESP parser. */
   #sizeRefusalOf(spec: CommandSpec, args: readonly Uint8Array[]): ErrorReply | undefined {
-    if (!isLargeRequest(args, this.#node.largeRequests)) return undefined;
     return sizeRefusalOf(args, this.#node.requestLimits) ?? largeCommandRefusalOf(spec, args);
   }
 

@@ -51,7 +51,8 @@ const whole = (): Buffer => message(kvStoreService["Put"]?.requestSerialize({ Ke
 
 test("partial messages share one limit, so that a connection cannot fill the memory", async () => {
   const client = await session();
-  const part = message(Buffer.alloc(RECEIVE_BYTES_MAX - 1), RECEIVE_BYTES_MAX);
+  const bytes = RECEIVE_BYTES_MAX / 16;
+  const part = message(Buffer.alloc(bytes - 1), bytes);
   const most = Math.floor(PARTIAL_BYTES_MAX / part.length);
   const puts = Array.from({ length: most + 1 }, () => put(client));
   for (const { stream } of puts) stream.write(part);

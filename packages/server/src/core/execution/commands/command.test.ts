@@ -36,7 +36,7 @@ test("validation checks the arity, the key lengths and the slot", () => {
   expect(text("get")).toBe("wrong number of arguments for 'get' command");
   expect(text("set", bytes("k"))).toBe("wrong number of arguments for 'set' command");
   expect(text("exists", bytes("k"), new Uint8Array(KEY_BYTES_MAX + 1))).toBe(
-    "key is 1025 bytes long; at most 1024 are allowed",
+    "key is 16385 bytes long; at most 16384 are allowed",
   );
   expect(validateCommand(spec("get"), [new Uint8Array(KEY_BYTES_MAX)])).toBeTypeOf("number");
   expect(text("set", bytes("k"), new Uint8Array(VALUE_BYTES_MAX + 1))).toMatch(/^value is 8388609 bytes long/);

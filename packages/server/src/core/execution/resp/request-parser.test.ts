@@ -96,7 +96,7 @@ test("invalid RESP is a protocol error, with Redis' text", () => {
     ["*-9223372036854775809\r\n", "invalid multibulk length"],
     [`*-${"1".repeat(20)}`, "invalid multibulk length"],
     ["*12345678901\r\n", "invalid multibulk length"],
-    ["*1048577\r\n", "invalid multibulk length"],
+    ["*67108865\r\n", "invalid multibulk length"],
     ["*1\n", "invalid multibulk length"],
     ["*1\r\n:1\r\n", "expected '$', got ':'"],
     ["*1\r\n\x01", "expected '$', got ' '"],

@@ -1,7 +1,7 @@
 import { readFileSync, writeFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { expect, test } from "vitest";
-import { ByteWriter, PATTERN_BYTES_MAX, slot, utf8Bytes } from "../../base/index.ts";
+import { ByteWriter, REQUEST_LIMITS, slot, utf8Bytes } from "../../base/index.ts";
 import { encodeCommandArgs } from "./entry.ts";
 import {
   CURSOR_IDS_END,
@@ -40,7 +40,7 @@ test("a malformed request or reply from a peer is rejected", () => {
     [],
     [fields.subarray(1)],
     [fields, fields, fields],
-    [fields, new Uint8Array(PATTERN_BYTES_MAX + 1)],
+    [fields, new Uint8Array(REQUEST_LIMITS.patternBytesMax + 1)],
     changed(5, 0xff),
     changed(7, 0x40),
     changed(11, 1),

@@ -1,11 +1,11 @@
 import { expect, test } from "vitest";
 import {
-  COMMAND_BYTES_MAX,
   groupId,
   inAnySlots,
   KEY_BYTES_MAX,
   META_GROUP,
   nodeId,
+  REQUEST_LIMITS,
   slot,
   utf8Bytes,
 } from "../../base/index.ts";
@@ -74,8 +74,12 @@ test.each<[string, Partial<Forward>, RegExp]>([
   ],
   ["an announcement for a shard", { opcode: Opcode.announce }, /does not know command/],
   ["too few arguments", { args: [utf8Bytes("foo")] }, /wrong number of arguments/],
-  ["a long key", { args: [new Uint8Array(KEY_BYTES_MAX + 1), utf8Bytes("v")] }, /key is 1025 bytes long/],
-  ["a command too large for an entry", { args: [utf8Bytes("foo"), new Uint8Array(COMMAND_BYTES_MAX)] }, /bytes long/],
+  ["a long key", { args: [new Uint8Array(KEY_BYTES_MAX + 1), utf8Bytes("v")] }, /key is 16385 bytes long/],
+  [
+    "a command that is too large",
+    { args: [utf8Bytes("foo"), new Uint8Array(REQUEST_LIMITS.commandBytesMax)] },
+    /bytes long/,
+  ],
   ["keys of another slot", { slot: slot(1) }, /another slot/],
 ])("%s is refused with a definite error", (_, given, text) => {
   expect(admitted(given)).toMatchObject({ type: "error", kind: "ERR", text: expect.stringMatching(text) });

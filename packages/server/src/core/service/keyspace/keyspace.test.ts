@@ -1,6 +1,6 @@
 import { keySlot } from "@sherd/client/protocol";
 import { expect, test } from "vitest";
-import { isInAnySlots, PATTERN_BYTES_MAX, type Slot, utf8Bytes } from "../../base/index.ts";
+import { isInAnySlots, REQUEST_LIMITS, type Slot, utf8Bytes } from "../../base/index.ts";
 import { errorReply, OK, type Reply } from "../../execution/commands/index.ts";
 import { encodeKeyPageReply, FLUSH, KEY_PAGE } from "../../execution/state-machine/index.ts";
 import type { Request } from "../../node/index.ts";
@@ -133,9 +133,11 @@ test("invalid arguments get Redis' errors, and long patterns are rejected", () =
     ["CLUSTER GETKEYSINSLOT a 1", "-ERR value is not an integer or out of range"],
   ];
   for (const [command, text] of table) expect(client.ask(...command.split(" ")), command).toBe(text);
-  const long = "a".repeat(PATTERN_BYTES_MAX + 1);
-  expect(client.ask("KEYS", long)).toBe(`-ERR the pattern is longer than ${PATTERN_BYTES_MAX} bytes`);
-  expect(client.ask("SCAN", "0", "MATCH", long)).toBe(`-ERR the pattern is longer than ${PATTERN_BYTES_MAX} bytes`);
+  const long = "a".repeat(REQUEST_LIMITS.patternBytesMax + 1);
+  expect(client.ask("KEYS", long)).toBe(`-ERR the pattern is longer than ${REQUEST_LIMITS.patternBytesMax} bytes`);
+  expect(client.ask("SCAN", "0", "MATCH", long)).toBe(
+    `-ERR the pattern is longer than ${REQUEST_LIMITS.patternBytesMax} bytes`,
+  );
 });
 
 test("concurrent KEYS commands are limited, and a disconnect frees a place", () => {

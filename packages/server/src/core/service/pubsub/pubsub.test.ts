@@ -363,7 +363,7 @@ describe("limits", () => {
     const it = client(3);
     const part = "x".repeat(30);
     // This includes the pattern's overhead, and leaves room for the cheap patterns.
-    const count = Math.floor(PATTERNS_STEPS_MAX / (part.length + 2) / CHANNEL_BYTES_MAX) - 1;
+    const count = Math.floor(PATTERNS_STEPS_MAX / (part.length + 2) / 1_024) - 1;
     const costly = Array.from({ length: count }, (_, n) => `*${String(n).padStart(2, "0")}${part}*`);
     expect(all(it, "PSUBSCRIBE", ...costly)).toHaveLength(count);
     expect(it.ask("PSUBSCRIBE", "a*", `*yy${part}*`, `*zz${part}*`)).toMatch(/^-ERR this node has as many patterns/);
@@ -378,7 +378,7 @@ describe("limits", () => {
 
   test("of the work of PUBSUB CHANNELS, so that a pattern cannot block the node for seconds", () => {
     const it = client(3);
-    const names = Array.from({ length: 1_000 }, (_, n) => String(n).padStart(CHANNEL_BYTES_MAX, "a"));
+    const names = Array.from({ length: 1_000 }, (_, n) => String(n).padStart(1_024, "a"));
     all(it, "SUBSCRIBE", ...names);
     expect(it.ask("PUBSUB", "CHANNELS", `*${"a".repeat(500)}b*`)).toMatch(
       /^-ERR there are too many channels to search/,

@@ -78,7 +78,11 @@ test("a failure has a gRPC status, and the RESP error kind in its details", asyn
     return [status[code], details, /google\.rpc\.ErrorInfo.{4}(\w+)..sherd$/s.exec(info)?.[1]];
   };
   const long = Buffer.alloc(KEY_BYTES_MAX + 1);
-  expect(await failed({ key: long })).toEqual(["INVALID_ARGUMENT", expect.stringMatching(/^key is 1025 bytes/), "ERR"]);
+  expect(await failed({ key: long })).toEqual([
+    "INVALID_ARGUMENT",
+    expect.stringMatching(/^key is 16385 bytes/),
+    "ERR",
+  ]);
   await client.call("Put", { key, value: bytes("x") });
   expect(await failed()).toEqual(["FAILED_PRECONDITION", "value is not an integer or out of range", "ERR"]);
   for (const [kind, name] of [

@@ -47,6 +47,7 @@ test("an unknown subcommand or a wrong number of arguments is rejected when it i
 
 test("an oversized command after MULTI aborts the transaction", () => {
   const { node, client } = world();
+  node.requestLimits = LEVEL_2_REQUEST_LIMITS;
   client.ask("MULTI");
   client.ask("SET", "{k}1", "a");
   expect(client.ask("SET", "{k}2", new Uint8Array(VALUE_BYTES_MAX + 1))).toMatch(/^-ERR an argument is 8388609 bytes/);
