@@ -57,6 +57,7 @@ class FakeNode {
       accessCountOf: () => 0,
       charge: () => true,
       workLeft: Number.POSITIVE_INFINITY,
+      replyBytesMax: Number.POSITIVE_INFINITY,
       scripts: undefined as never,
     };
   }

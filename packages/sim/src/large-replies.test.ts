@@ -1,6 +1,6 @@
-import { latin1Bytes, observeMarks, slot } from "sherd/core/base";
+import { bytesEqual, latin1Bytes, observeMarks, slot } from "sherd/core/base";
 import { LARGE_REPLY_LIMITS } from "sherd/core/execution/admission";
-import { bulk, type CommandSpec, commandByName, OK, type Reply } from "sherd/core/execution/commands";
+import { bulk, type CommandSpec, commandByName, OK, type Reply, replyMemoryBytes } from "sherd/core/execution/commands";
 import { expect, onTestFinished, test } from "vitest";
 import type { SimHost } from "./node/index.ts";
 import { Scenario } from "./testing/scenario.ts";
@@ -38,6 +38,8 @@ function begin(seed: bigint): { scenario: Scenario; leader: SimHost; other: SimH
   return { scenario, leader, other, marks };
 }
 
+const isValue = (reply: Reply | undefined): boolean => reply?.type === "bulk" && bytesEqual(reply.bytes, VALUE);
+
 const heldBy = ({ node }: SimHost): number => node?.admission.replies.bytes ?? 0;
 
 const keptRowsOf = ({ node }: SimHost, { group }: Scenario): string[] => {
@@ -54,8 +56,8 @@ test("many large forwarded reads all arrive, while both nodes stay within their 
     peak = Math.max(peak, heldBy(leader), heldBy(other));
     return answers.every(({ reply }) => reply !== undefined);
   });
-  for (const { reply } of answers) expect(reply).toEqual(bulk(VALUE));
-  expect(peak).toBe(2 * (VALUE.length + 32));
+  for (const { reply } of answers) expect(isValue(reply)).toBe(true);
+  expect(peak).toBe(2 * replyMemoryBytes(bulk(VALUE)));
   expect(marks).toContain("replica: read waits for reply memory");
   scenario.runFor(100);
   expect([heldBy(leader), heldBy(other)]).toEqual([0, 0]);
@@ -69,7 +71,7 @@ test("later writes do not wait for a large reply, and the shard drops it when it
   expect([later.reply, taken.reply]).toEqual([OK, undefined]);
   expect(keptRowsOf(scenario.leader(), scenario).length).toBeGreaterThan(200);
   scenario.waitUntil("the large reply has arrived", () => taken.reply !== undefined);
-  expect(taken.reply).toEqual(bulk(VALUE));
+  expect(taken.reply).toSatisfy(isValue);
   scenario.runFor(500);
   for (const host of scenario.cluster.hosts) expect(keptRowsOf(host, scenario)).toEqual([]);
 });
@@ -83,7 +85,7 @@ test.each(["get", "getdel"])(
     scenario.runFor(5);
     leader.process?.crash("process");
     scenario.waitUntil("the reply has arrived", () => answer.reply !== undefined);
-    expect(answer.reply).toEqual(bulk(VALUE));
+    expect(answer.reply).toSatisfy(isValue);
     expect(marks).toContain("forward: large reply lost");
     scenario.runFor(500);
     expect([heldBy(other), keptRowsOf(other, scenario)]).toEqual([0, []]);

@@ -46,6 +46,7 @@ function judgedBy(wallMs: () => number, run: NonNullable<CommandSpec["run"]>): N
       keyCount: (slot) => context.keyCount(slot),
       lengthOf: (...place) => context.lengthOf(...place),
       charge: (bytes) => context.charge(bytes),
+      replyBytesMax: context.replyBytesMax,
       get workLeft() {
         return context.workLeft;
       },

@@ -64,6 +64,7 @@ export const transactionHalfDone: Sabotage = {
       keyCount: (slot) => context.keyCount(slot),
       lengthOf: (...place) => context.lengthOf(...place),
       charge: (bytes) => context.charge(bytes),
+      replyBytesMax: context.replyBytesMax,
       get workLeft() {
         return context.workLeft;
       },

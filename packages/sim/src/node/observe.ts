@@ -118,13 +118,16 @@ function watchPages(values: CollectionPages, rows: string[]): CollectionPages {
   };
 }
 
+/** WATCH relies on the version. */
+function checkVersion(slot: Slot, key: string, row: Row, version: number): void {
+  if (row.version === version) return;
+  const versions = `version ${row.version}, not ${version}`;
+  throw new Violation("every change of a row changes its version", `slot ${slot}, key ${key}: ${versions}`);
+}
+
 function watchContext(context: CommandContext, rows: string[], changes: RowChange[]): CommandContext {
   const notePut = (slot: Slot, key: string, row: Row): void => {
-    // WATCH relies on the version.
-    if (row.version !== context.version) {
-      const versions = `version ${row.version}, not ${context.version}`;
-      throw new Violation("every change of a row changes its version", `slot ${slot}, key ${key}: ${versions}`);
-    }
+    checkVersion(slot, key, row, context.version);
     const checksum = crc32(row.payload);
     rows.push(`put ${slot} ${key} ${row.kind} ${row.expiresAtMs} ${row.version} ${checksum}`);
     // Record the earliest expiry of the key or its fields, because expiry changes the row without a command.
@@ -184,6 +187,7 @@ function watchContext(context: CommandContext, rows: string[], changes: RowChang
     keyCount: (slot) => context.keyCount(slot),
     lengthOf: (slot, key) => context.lengthOf(slot, key),
     charge: (bytes) => context.charge(bytes),
+    replyBytesMax: context.replyBytesMax,
     get workLeft() {
       return context.workLeft;
     },

@@ -11,8 +11,8 @@ export const KEY_BYTES_MAX: number = 16 * KIB;
 /** The maximum length of a value, which must fit into one log entry, one frame and one row. */
 export const VALUE_BYTES_MAX: number = 8 * MIB;
 /**
- * The maximum total size of the values in one reply, such as that of MGET. A reply is forwarded between nodes in one
- * frame (PEER_FRAME_BYTES_MAX is twice this size), and is buffered until the client reads it.
+ * The maximum size of a reply below format level 3. Such a reply is forwarded between nodes in one frame
+ * (PEER_FRAME_BYTES_MAX is twice this size).
  */
 export const REPLY_BYTES_MAX: number = 16 * MIB;
 /**
@@ -22,6 +22,8 @@ export const REPLY_BYTES_MAX: number = 16 * MIB;
 export const REPLY_BYTES_LEVEL_3_MAX: number = 576 * MIB;
 /** The maximum number of elements in a reply that has an object for each of them, unlike that of HGETALL or LRANGE. */
 export const REPLY_OBJECTS_MAX: number = 2_500_000;
+/** The heap that such an object takes, beyond the 32 bytes that the element counts toward the size of its reply. */
+export const REPLY_OBJECT_BYTES = 112;
 /** The maximum total size of the sources of one BITOP, which every replica combines without yielding. */
 export const BITOP_BYTES_MAX: number = 4 * VALUE_BYTES_MAX;
 /**

@@ -33,9 +33,10 @@ export class LargeReplies {
 function elementsOf(reply: Reply): number {
   if (!isAggregate(reply)) return 0;
   let count = itemCountOf(reply);
+  if (count > REPLY_ELEMENTS_MAX) return count;
   for (const item of flatItemsOf(reply)) {
-    if (count > REPLY_ELEMENTS_MAX) break;
     count += elementsOf(item);
+    if (count > REPLY_ELEMENTS_MAX) break;
   }
   return count;
 }

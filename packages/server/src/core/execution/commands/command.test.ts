@@ -1,6 +1,14 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { KEY_BYTES_MAX, LEVEL_NEWEST, latin1, latin1Bytes, slot, VALUE_BYTES_MAX } from "../../base/index.ts";
+import {
+  KEY_BYTES_MAX,
+  LEVEL_NEWEST,
+  latin1,
+  latin1Bytes,
+  REPLY_BYTES_MAX,
+  slot,
+  VALUE_BYTES_MAX,
+} from "../../base/index.ts";
 import type { Row } from "../../storage/store/index.ts";
 import { testScripts } from "../scripting/testing/scripts.ts";
 import { allCommands, commandByName, findCommand, findSubcommand, isWrite, validateCommand } from "./index.ts";
@@ -57,6 +65,7 @@ class Rows implements CommandContext {
   readonly lastSwapOf = (): number => 0;
   readonly latin1 = latin1;
   readonly workLeft = 0;
+  readonly replyBytesMax: number = REPLY_BYTES_MAX;
   readonly scripts = testScripts().scripts;
   readonly rows: Map<string, Row> = new Map();
   readonly absent: Set<string> = new Set();

@@ -16,6 +16,7 @@
  */
 
 export { deleteExpiredFields, prefetchExpiredFields } from "./collections/hash-field-ttl.ts";
+export { Packer } from "./collections/packer.ts";
 export { NEEDS_COORDINATOR, needsCoordinator } from "./coordination.ts";
 export { readsValues, valueKeysOf } from "./costs.ts";
 export { databaseNamed } from "./databases.ts";
@@ -62,11 +63,11 @@ export {
   isAggregate,
   itemCountOf,
   mapOf,
-  objectCountOf,
   replyBytes,
+  replyMemoryBytes,
   verbatim,
 } from "./replies.ts";
-export { REPLY_MEMORY_FULL, replyOverBudget } from "./reply-errors.ts";
+export { REPLY_MEMORY_FULL, replyLimitText, replyTooLarge, valuesTooLong } from "./reply-errors.ts";
 export {
   argumentTooLong,
   commandTooLong,

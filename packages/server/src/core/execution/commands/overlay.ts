@@ -175,6 +175,10 @@ export class Overlay implements TransactionRows {
     this.#under.chargeBuffered?.(bytes);
   }
 
+  get replyBytesMax(): number {
+    return this.#under.replyBytesMax;
+  }
+
   get workLeft(): number {
     return this.#under.workLeft;
   }

@@ -1,4 +1,4 @@
-import { utf8Bytes } from "../../base/index.ts";
+import { REPLY_OBJECT_BYTES, REPLY_OBJECTS_MAX, utf8Bytes } from "../../base/index.ts";
 import { Packed } from "./packed.ts";
 import { ONE, type Reply, ZERO } from "./types.ts";
 
@@ -73,10 +73,22 @@ function* flatEntries(entries: readonly (readonly [Reply, Reply])[]): Generator<
   }
 }
 
-/** The number of objects that a reply consists of, which take about 140 bytes of heap each. A packed reply is one. */
+/** The number of objects that a reply consists of. A packed reply is one. */
 export function objectCountOf(reply: Reply): number {
   if (reply instanceof Packed || !isAggregate(reply)) return 1;
   let count = 1;
   for (const item of flatItemsOf(reply)) count += objectCountOf(item);
   return count;
+}
+
+/** Estimates the memory that a large reply takes. */
+export const replyMemoryBytes = (reply: Reply): number => replyBytes(reply) + objectCountOf(reply) * REPLY_OBJECT_BYTES;
+
+/** A reply below format level 3 reaches its size limit before it has this many objects. */
+const OBJECTS_ALWAYS_ALLOWED = 600_000;
+
+/** The number of objects that a reply may have if its size is limited to `bytesMax`. */
+export function replyObjectsMax(bytesMax: number): number {
+  const fitting = Math.floor(bytesMax / (REPLY_OVERHEAD_BYTES + REPLY_OBJECT_BYTES));
+  return Math.min(REPLY_OBJECTS_MAX, Math.max(OBJECTS_ALWAYS_ALLOWED, fitting));
 }

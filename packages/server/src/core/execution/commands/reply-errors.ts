@@ -1,13 +1,22 @@
+import { REPLY_BYTES_LEVEL_3_MAX, REPLY_BYTES_MAX } from "../../base/index.ts";
 import { type ErrorReply, err, errorReply } from "./errors.ts";
 
-/** The errors of reads whose replies fit the limits of a command, but not the memory of a node. */
+/** Names a limit on the size of a reply. A limit that is not that of a format level comes from a memory budget. */
+export const replyLimitText = (bytesMax: number): string =>
+  bytesMax === REPLY_BYTES_MAX || bytesMax === REPLY_BYTES_LEVEL_3_MAX
+    ? `${bytesMax} bytes`
+    : `${bytesMax} bytes (the most that the node's setting memoryMib allows)`;
 
-export const replyOverBudget = (bytesMax: number): ErrorReply =>
-  err(
-    `the reply exceeds ${bytesMax} bytes, the most that the memory budget of a node allows; ask for less at once, or raise memoryMib`,
-  );
+export const replyTooLarge = (bytesMax: number): ErrorReply =>
+  err(`the reply exceeds ${replyLimitText(bytesMax)}; ask for less at once`);
+
+export const valuesTooLong = (bytesMax: number): ErrorReply =>
+  err(`values are more than ${replyLimitText(bytesMax)} together; ask for fewer keys at a time`);
+
+export const tooManyElements = (elementsMax: number): ErrorReply =>
+  err(`the reply has more than ${elementsMax} elements; nothing was done. Ask for less at once.`);
 
 export const REPLY_MEMORY_FULL: ErrorReply = errorReply(
   "TRYAGAIN",
-  "the node's memory for large replies is held by clients that read slowly; try again later, or ask for less at once",
+  "the node's memory for large replies is held by other clients; try again later, or ask for less at once",
 );

@@ -1,7 +1,8 @@
-import { REPLY_BYTES_MAX, type Slot } from "../../base/index.ts";
+import type { Slot } from "../../base/index.ts";
 import { READS_NO_VALUE, RETURNS_VIEW } from "./costs.ts";
 import { defineCommands } from "./define.ts";
-import { err, wrongArity } from "./errors.ts";
+import { wrongArity } from "./errors.ts";
+import { valuesTooLong } from "./reply-errors.ts";
 import { stringLength } from "./string-pages.ts";
 import { bulkOf, checksWithLimit, isString, putString, valueTooLong } from "./string-row.ts";
 import { ALL_SUCCEEDED, MULTI_SHARD } from "./tips.ts";
@@ -17,8 +18,6 @@ import {
   ZERO,
 } from "./types.ts";
 
-const REPLY_TOO_LONG = err(`values are more than ${REPLY_BYTES_MAX} bytes together; ask for fewer keys at a time`);
-
 function getAll(context: CommandContext, slot: Slot, keys: readonly Uint8Array[]): Reply | typeof NOT_RESIDENT {
   const items: Reply[] = [];
   let hasPages = true;
@@ -32,7 +31,7 @@ function getAll(context: CommandContext, slot: Slot, keys: readonly Uint8Array[]
       continue;
     }
     bytes += row === null || isString(row) ? stringLength(row) : row.payload.length;
-    if (bytes > REPLY_BYTES_MAX) return hasPages ? REPLY_TOO_LONG : NOT_RESIDENT;
+    if (bytes > context.replyBytesMax) return hasPages ? valuesTooLong(context.replyBytesMax) : NOT_RESIDENT;
     const item = isString(row) ? bulkOf(context, slot, key, row) : NIL;
     if (item === NOT_RESIDENT) hasPages = false;
     else items.push(item);

@@ -3,7 +3,6 @@ import {
   LEVEL_1,
   LEVEL_3,
   type Level,
-  REPLY_BYTES_MAX,
   SherdError,
   type Slot,
   WORK_PER_ARGUMENT_BYTES,
@@ -12,7 +11,8 @@ import { defineInternalCommand } from "./define.ts";
 import { err, wrongArity } from "./errors.ts";
 import { runAtLevel1 } from "./level-1/transaction.ts";
 import { Overlay } from "./overlay.ts";
-import { replyBytes } from "./replies.ts";
+import { objectCountOf, replyBytes, replyObjectsMax } from "./replies.ts";
+import { replyLimitText, tooManyElements } from "./reply-errors.ts";
 import { CostAccumulator } from "./transaction-costs.ts";
 import { decodeTransaction, type Transaction } from "./transaction-format.ts";
 import {
@@ -46,9 +46,8 @@ type CommandOf = (opcode: number) => CommandSpec | undefined;
 type Flags = CommandSpec["flags"];
 
 const MALFORMED = err("malformed transaction");
-const REPLIES_TOO_LARGE = err(
-  `the transaction's replies exceed ${REPLY_BYTES_MAX} bytes; nothing was done. Read less at once.`,
-);
+const repliesTooLarge = (bytesMax: number): Reply =>
+  err(`the transaction's replies exceed ${replyLimitText(bytesMax)}; nothing was done. Read less at once.`);
 
 export function transactionCommands(commandOf: CommandOf): TransactionCommands {
   const inner: CommandOf = (opcode) => {
@@ -144,9 +143,18 @@ function run(context: CommandContext, slot: Slot, transaction: Transaction): Rep
     const found = isUnchanged(context, slot, transaction);
     if (found === false) return NIL_ARRAY;
     const left = transaction.commands[Symbol.iterator]();
-    progress = { rows: new Overlay(context), items: [], bytes: 0, isComplete: found === true, next: undefined, left };
+    progress = {
+      rows: new Overlay(context),
+      items: [],
+      bytes: 0,
+      objects: 0,
+      isComplete: found === true,
+      next: undefined,
+      left,
+    };
   }
   const { rows, items, left } = progress;
+  const objectsMax = replyObjectsMax(context.replyBytesMax);
   for (progress.next ??= left.next(); progress.next.done !== true; progress.next = left.next()) {
     if (slices?.stop(rows.workLeft) === true) {
       slices.progress = progress;
@@ -161,7 +169,9 @@ function run(context: CommandContext, slot: Slot, transaction: Transaction): Rep
     if (reply === NOT_RESIDENT) progress.isComplete = false;
     if (reply === NOT_RESIDENT || !progress.isComplete) continue;
     progress.bytes += replyBytes(reply);
-    if (progress.bytes > REPLY_BYTES_MAX) return REPLIES_TOO_LARGE;
+    if (progress.bytes > context.replyBytesMax) return repliesTooLarge(context.replyBytesMax);
+    progress.objects += objectCountOf(reply);
+    if (progress.objects > objectsMax) return tooManyElements(objectsMax);
     items.push(reply);
   }
   if (!progress.isComplete || slices?.mayChange(rows.changes) === false) return NOT_RESIDENT;

@@ -1,4 +1,4 @@
-import { assert, latin1, smallCopy, utf8 } from "../../base/index.ts";
+import { assert, latin1, REPLY_BYTES_MAX, REPLY_OBJECTS_MAX, smallCopy, utf8 } from "../../base/index.ts";
 import { NIL, OK, ONE, type Reply, ZERO } from "../commands/index.ts";
 
 const CR = 0x0d;
@@ -7,6 +7,25 @@ const CR = 0x0d;
 export function replyOf(resp: Uint8Array): Reply {
   const reader = new ReplyReader(resp);
   return reader.next();
+}
+
+/**
+ * Whether `replyOf` can parse the reply in bounded memory. A reply from a large Lua heap could otherwise exhaust the
+ * JavaScript heap of every replica, with its objects or with the text of a status.
+ */
+export function isParsable(resp: Uint8Array): boolean {
+  // An element has at least three bytes.
+  if (resp.length <= 3 * REPLY_OBJECTS_MAX) return true;
+  for (let [at, elements] = [0, 1]; at < resp.length; elements += 1) {
+    const type = String.fromCharCode(resp[at] as number);
+    const end = resp.indexOf(CR, at);
+    let length = 0;
+    if (type === "$" || type === "=")
+      for (at += 1; at < end; at += 1) length = length * 10 + (resp[at] as number) - 0x30;
+    if (elements > REPLY_OBJECTS_MAX || (type === "=" ? length : end - at) > REPLY_BYTES_MAX) return false;
+    at = end + 2 + (type === "$" || type === "=" ? length + 2 : 0);
+  }
+  return true;
 }
 
 class ReplyReader {

@@ -1,4 +1,13 @@
-import { assert, LEVEL_3, type Level, latin1, type Slot, utf8Bytes } from "../../base/index.ts";
+import {
+  assert,
+  LEVEL_3,
+  type Level,
+  latin1,
+  REPLY_BYTES_MAX,
+  REPLY_OBJECTS_MAX,
+  type Slot,
+  utf8Bytes,
+} from "../../base/index.ts";
 import { readUser, type User } from "../acl/index.ts";
 import type { WorkMeter } from "../admission/index.ts";
 import {
@@ -19,7 +28,7 @@ import {
 import { ABANDONED, Calls, type Effect, hasOtherShards } from "./calls.ts";
 import type { ScriptEngine } from "./engine.ts";
 import { INSTRUCTION_WORK_BYTES, SCRIPT_TEXTS_BYTES_MAX } from "./limits.ts";
-import { replyOf } from "./reply-parser.ts";
+import { isParsable, replyOf } from "./reply-parser.ts";
 import type { Compiled } from "./runtime.ts";
 import type { ScriptSources } from "./texts.ts";
 
@@ -27,6 +36,9 @@ export const NO_SCRIPT: Reply = errorReply("NOSCRIPT", "No matching script. Plea
 const DECLARES_WRITES = err("Can not execute a script with write flag using *_ro command.");
 const SCRIPTS_FULL = err(
   `the shard's scripts exceed ${SCRIPT_TEXTS_BYTES_MAX} bytes: SCRIPT FLUSH drops those that nobody uses any more`,
+);
+const REPLY_TOO_LARGE = err(
+  `the script's reply has more than ${REPLY_OBJECTS_MAX} elements, or a status or error of more than ${REPLY_BYTES_MAX} bytes; nothing was done`,
 );
 const SHA_BYTES = 40;
 /** The size limit for one page of loaded scripts. The last script of a page may exceed it. */
@@ -198,6 +210,7 @@ export class ShardScripts implements Scripts {
         return stopped[result];
       }
       calls.charge(result.length);
+      if (overlay.replyBytesMax > REPLY_BYTES_MAX && !isParsable(result)) return REPLY_TOO_LARGE;
       const reply = replyOf(result);
       overlay.commit();
       for (const effect of calls.effects) this.#effects.push(effect);

@@ -1,4 +1,11 @@
-import { HEAD_VALUE_BYTES_MAX, LEVEL_1, LEVEL_3, type Level } from "../../base/index.ts";
+import {
+  HEAD_VALUE_BYTES_MAX,
+  LEVEL_1,
+  LEVEL_3,
+  type Level,
+  REPLY_BYTES_LEVEL_3_MAX,
+  REPLY_BYTES_MAX,
+} from "../../base/index.ts";
 import { ROW_WORK_BYTES, type WorkMeter } from "../admission/index.ts";
 import type { Reply } from "../commands/index.ts";
 import { type CommandLimits, limitError, NO_LIMITS } from "./command-limits.ts";
@@ -19,6 +26,7 @@ export class CommandBudget {
   rowsLeft = 0;
   valuesLeft = 0;
   workLeft = 0;
+  replyBytesMax = 0;
   /** The values that have been charged and are not charged again, by database and key. */
   large: Set<string> = new Set();
   readonly latin1: (bytes: Uint8Array) => string;
@@ -41,6 +49,7 @@ export class CommandBudget {
     this.rowsLeft = rowsMax;
     this.valuesLeft = valuesBytesMax;
     this.workLeft = workBytesMax;
+    this.replyBytesMax = level < LEVEL_3 ? REPLY_BYTES_MAX : REPLY_BYTES_LEVEL_3_MAX;
     this.#rowsGranted = rowsMax;
     this.#workGranted = workBytesMax;
     if (this.large.size > 0) this.large = new Set();

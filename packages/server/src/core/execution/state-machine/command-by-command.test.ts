@@ -197,8 +197,8 @@ test.each([
   expect(replies[1]).toEqual(replies[0]);
 });
 
-test("an EXEC whose replies exceed 16 MiB in total is rolled back", () => {
-  const log = new Entries().raise();
+test("an EXEC whose replies exceed 16 MiB in total is rolled back at level 2", () => {
+  const log = new Entries().raise(2);
   log.add(`setrange a ${6 * KIB * KIB - 1} x`);
   const [allowed, refused] = [2, 3].map((count) => log.add(`exec set d ${count} ; ${many(count, () => "get a")}`));
   const replica = new Replica(1 << 30);

@@ -15,5 +15,7 @@ export interface CommandState extends ShardState {
   readonly onScriptEffect: ScriptDependencies["onEffect"] | undefined;
   readonly statistics: KeyspaceStatistics;
   readonly prefetcher: Prefetcher;
+  /** See `LargeReplyLimits.readBytesMax`. */
+  readonly readBytesMax: number;
   readonly newRestarts: () => Restarts;
 }

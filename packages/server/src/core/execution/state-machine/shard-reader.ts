@@ -80,6 +80,7 @@ export class ShardReader implements StateReader {
     context.level = spec === transactions.watch ? level.current : LEVEL_NEWEST;
     context.seed = seed;
     context.begin(limits, level.current);
+    context.replyBytesMax = Math.min(context.replyBytesMax, this.#state.readBytesMax);
     context.pages.isReplySelfContained = spec.isReplySelfContained === true;
     const isShort = workMax < context.limits.workBytesMax;
     if (isShort) context.shorten(workMax);

@@ -132,6 +132,7 @@ export class ShardStateMachine implements StateMachine {
       context: new RowContext(env, keyspace, counts, databases, scripts, dependencies?.meter),
       limits: limits.command ?? COMMAND_LIMITS,
       participant: new ParticipantState(keyspace, (id) => new HeldBatch(id, databases, (bytes) => env.latin1(bytes))),
+      readBytesMax: limits.replies?.readBytesMax ?? Number.POSITIVE_INFINITY,
       scripts,
       texts,
       onScriptEffect: dependencies?.onEffect,

@@ -86,7 +86,7 @@ export interface ForwardReply {
   /** Set instead of `reply`: the approximate size of a read's reply that the leader cannot buffer for the link now. */
   readonly tooLargeBytes?: number;
   /**
-   * The size of a large reply. Between nodes it is set instead of `reply`, and offers the reply for fetching (see
+   * The memory that a large reply takes. Between nodes it is set instead of `reply`, and offers the reply for fetching (see
    * `ReplyReceiver`).
    */
   readonly largeBytes?: number;

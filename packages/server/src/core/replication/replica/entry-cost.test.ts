@@ -9,6 +9,7 @@ import {
   type Level,
   latin1,
   latin1Bytes,
+  REPLY_BYTES_MAX,
   replicaId,
   type Slot,
   slot,
@@ -81,6 +82,7 @@ class Counting implements CommandContext {
   readonly version: number;
   readonly level: Level;
   readonly workLeft: number;
+  readonly replyBytesMax: number = REPLY_BYTES_MAX;
   readonly scripts: CommandContext["scripts"];
   readonly #under: CommandContext;
   readonly #cost: Cost;

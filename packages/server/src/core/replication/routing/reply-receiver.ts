@@ -1,6 +1,6 @@
 import { mark, type NodeId, ShortInput } from "../../base/index.ts";
 import type { ReplyMemory } from "../../execution/admission/index.ts";
-import { REPLY_MEMORY_FULL, type Reply, replyOverBudget, withScriptCalls } from "../../execution/commands/index.ts";
+import { REPLY_MEMORY_FULL, type Reply, replyTooLarge, withScriptCalls } from "../../execution/commands/index.ts";
 import { ReplyAssembler } from "../../execution/state-machine/index.ts";
 import { encodeReplyPull, type ForwardReply, PullKind, type ReplyPiece } from "../messages/index.ts";
 import type { RoutingDependencies } from "./dependencies.ts";
@@ -50,7 +50,7 @@ export class ReplyReceiver {
   /** The reply of a read is replaced by an error if the node has no memory for it. That of a write never is. */
   fetch(offer: Offer, isOfWrite: boolean, done: Done): void {
     const { readBytesMax } = this.#memory.limits;
-    if (!isOfWrite && offer.bytes > readBytesMax) return done(replyOverBudget(readBytesMax));
+    if (!isOfWrite && offer.bytes > readBytesMax) return done(replyTooLarge(readBytesMax));
     const nowMs = this.#dependencies.env.monotonicMs();
     const progress = { assembler: undefined, next: 0, askedMs: nowMs, progressMs: nowMs };
     this.#transfers.set(offer.id, { ...offer, isOfWrite, done, ...progress });

@@ -7,7 +7,7 @@ import {
   type RateLimitedLog,
   REQUEST_MS_MAX,
 } from "../../base/index.ts";
-import { type CommandSpec, type Reply, replyBytes } from "../../execution/commands/index.ts";
+import { type CommandSpec, type Reply, replyBytes, replyMemoryBytes } from "../../execution/commands/index.ts";
 import { encodeForward, type Forward, type ForwardReply } from "../messages/index.ts";
 import type { Request, Rerouted } from "../replica/index.ts";
 import { ArrivalClock } from "./arrival-clock.ts";
@@ -219,11 +219,11 @@ export class Requests {
     env.requestIteration();
   }
 
-  /** The size of a large reply, or undefined. Below level 3 no reply is large, because an old node may have asked. */
+  /** The memory of a large reply, or undefined. Below level 3 no reply is large, because an old node may have asked. */
   #largeBytesOf(reply: Reply | undefined, group: GroupId | undefined): number | undefined {
     const { admission, replicas } = this.#dependencies;
-    const bytes = reply === undefined ? 0 : replyBytes(reply);
-    if (bytes <= admission.replies.limits.largeBytes || group === undefined) return undefined;
-    return (replicas.get(group)?.stateMachine.level ?? LEVEL_3) >= LEVEL_3 ? bytes : undefined;
+    if (reply === undefined || group === undefined || replyBytes(reply) <= admission.replies.limits.largeBytes)
+      return undefined;
+    return (replicas.get(group)?.stateMachine.level ?? LEVEL_3) >= LEVEL_3 ? replyMemoryBytes(reply) : undefined;
   }
 }

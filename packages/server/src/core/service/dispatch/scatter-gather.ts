@@ -1,10 +1,9 @@
-import { assert, type GroupId, REPLY_BYTES_MAX, type Slot, utf8Bytes } from "../../base/index.ts";
+import { assert, type GroupId, type Slot, utf8Bytes } from "../../base/index.ts";
 import {
   AsyncReply,
   array,
   type CommandSpec,
   commandByName,
-  err,
   integer,
   isWrite,
   keysOf,
@@ -16,9 +15,10 @@ import {
   SLOT_NOT_SERVED,
   slotOfKey,
   validateCommand,
+  valuesTooLong,
 } from "../../execution/commands/index.ts";
 import type { NodeApi } from "../../node/index.ts";
-import { failureOf, type KeyspaceClient, sendToShard } from "../keyspace/index.ts";
+import { CollectedReply, failureOf, type KeyspaceClient, sendToShard } from "../keyspace/index.ts";
 
 /** The part of a command that one shard executes. */
 interface Part {
@@ -60,8 +60,6 @@ const JOINS: Readonly<Record<string, Join>> = {
   unlink: sum,
 };
 
-const TOO_LONG: Reply = err(`values are more than ${REPLY_BYTES_MAX} bytes together; ask for fewer keys at a time`);
-
 /** Groups the keys by shard. Returns an error, before anything has been executed, if a part is invalid. */
 function partsOf(spec: CommandSpec, args: readonly Uint8Array[], node: NodeApi): Parts | Reply {
   const { step } = spec.keys;
@@ -100,15 +98,16 @@ function scatterGather(
   if ("type" in parts) return parts;
   const later = new AsyncReply();
   const replies = new Map<GroupId, Reply>();
-  let bytes = 0;
+  const memory = new CollectedReply(node.admission.replies);
   for (const [group, part] of parts) {
     if (isWrite(spec)) client.wrote?.(group);
     sendToShard(client, node, spec, part.slot, part.args, (reply) => {
       if (later.reply !== undefined) return;
-      bytes += replyBytes(reply);
-      if (bytes > REPLY_BYTES_MAX) return later.complete(TOO_LONG);
+      const refusal = memory.grow(replyBytes(reply), valuesTooLong);
       replies.set(group, reply);
-      if (replies.size < parts.size) return;
+      if (refusal === undefined && replies.size < parts.size) return;
+      memory.end();
+      if (refusal !== undefined) return later.complete(refusal);
       const failure = failureOf(
         spec,
         replies,

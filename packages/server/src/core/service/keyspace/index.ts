@@ -13,6 +13,7 @@
  * It does not: read rows or check expiry (the replica does).
  */
 
+export { CollectedReply } from "./collected-reply.ts";
 export { isAtomicFor, recordCoordinatedWrite } from "./coordination.ts";
 export { executeOrCoordinate } from "./execute.ts";
 export { failureOf } from "./failure.ts";

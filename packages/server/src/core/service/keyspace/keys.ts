@@ -5,26 +5,24 @@ import {
   bulk,
   err,
   NOT_AN_INTEGER,
+  Packer,
   parseInt64,
   type Reply,
+  replyBytes,
+  replyLimitText,
 } from "../../execution/commands/index.ts";
 import type { NodeApi } from "../../node/index.ts";
+import { CollectedReply } from "./collected-reply.ts";
 import { type KeyPosition, patternRefusalOf, readKeys } from "./key-pages.ts";
 import { type KeyspaceClient, type ShardSlots, slotsToRead } from "./shards.ts";
 
-const MIB = 1024 * 1024;
-/** The maximum size of a reply to KEYS or CLUSTER GETKEYSINSLOT. SCAN has no such limit. */
-const KEYS_BYTES_MAX: number = 32 * MIB;
-/** The memory that a key in such a reply takes in addition to its bytes. */
-const KEYS_OVERHEAD_BYTES = 100;
 /** KEYS fails after this time, because reading a whole cluster can take very long. */
-const KEYS_MS_MAX = 30_000;
-/** The maximum number of concurrent KEYS commands. Each may buffer KEYS_BYTES_MAX. */
+const KEYS_MS_MAX = 120_000;
+/** The maximum number of concurrent KEYS commands. */
 export const KEYS_IN_FLIGHT_MAX = 4;
 
-const TOO_MANY: Reply = err(
-  `the keys take more than ${KEYS_BYTES_MAX} bytes together; use SCAN, which returns them in batches`,
-);
+const tooMany = (bytesMax: number): Reply =>
+  err(`the keys take more than ${replyLimitText(bytesMax)} together; use SCAN, which returns them in batches`);
 const TOO_LONG: Reply = err(
   `the keys could not be read within ${KEYS_MS_MAX / 1000} s; use SCAN, which returns them in batches`,
 );
@@ -35,13 +33,17 @@ const INVALID_SLOT: Reply = err("Invalid slot or number of keys");
 
 /** Collects the keys of one command until all reads have finished or one has failed. */
 class KeyCollector extends AsyncReply {
-  readonly keys: Uint8Array[] = [];
-  #bytes = 0;
+  /** The number of keys collected. */
+  count = 0;
+  readonly #packer: Packer = new Packer();
+  readonly #memory: CollectedReply;
   #ended = false;
   readonly #onEnd: () => void;
 
-  constructor(onEnd: () => void) {
+  constructor(node: NodeApi, onEnd: () => void) {
     super(() => this.#end());
+    this.#memory = new CollectedReply(node.admission.replies);
+    this.#packer.begin({ replyBytesMax: Number.POSITIVE_INFINITY });
     this.#onEnd = onEnd;
   }
 
@@ -50,23 +52,23 @@ class KeyCollector extends AsyncReply {
   }
 
   add(keys: readonly Uint8Array[]): void {
-    for (const key of keys) {
-      this.#bytes += KEYS_OVERHEAD_BYTES + key.length;
-      this.keys.push(key);
-    }
-    if (this.#bytes > KEYS_BYTES_MAX) this.finish(TOO_MANY);
+    const refusal = this.#memory.grow(replyBytes(array(keys.map(bulk))), tooMany);
+    if (refusal !== undefined) return this.finish(refusal);
+    for (const key of keys) this.#packer.bulk(key);
+    this.count += keys.length;
   }
 
   /** Only the first call has an effect. */
-  finish(reply: Reply = array(this.keys.map(bulk))): void {
+  finish(error?: Reply): void {
     if (this.#ended) return;
     this.#end();
-    this.complete(reply);
+    this.complete(error ?? this.#packer.items("array", this.count));
   }
 
   #end(): void {
     if (this.#ended) return;
     this.#ended = true;
+    this.#memory.end();
     this.#onEnd();
   }
 }
@@ -93,7 +95,7 @@ export class KeysCommand {
     const pattern = given.slice();
     const until = this.#uptimeMs() + KEYS_MS_MAX;
     this.#inFlight += 1;
-    const collector = new KeyCollector(() => {
+    const collector = new KeyCollector(this.#node, () => {
       this.#inFlight -= 1;
     });
     let open = 0;
@@ -140,14 +142,14 @@ export function keysInSlot(args: readonly Uint8Array[], client: KeyspaceClient, 
   if (slot < 0n || slot >= SLOT_COUNT || count < 0n) return INVALID_SLOT;
   const at = Number(slot) as Slot;
   const group = node.shardOf(at);
-  const collector = new KeyCollector(() => {});
+  const collector = new KeyCollector(node, () => {});
   if (group === undefined || count === 0n) {
     collector.finish();
     return collector;
   }
   const ranges = [{ group, from: at, to: at }];
   const walk = (from: KeyPosition): void => {
-    const left = Number(count) - collector.keys.length;
+    const left = Number(count) - collector.count;
     readKeys(client, node, ranges, { from, keysMax: Math.min(left, KEY_PAGE_KEYS_MAX), pattern: undefined }, (page) => {
       if (collector.ended) return;
       if ("type" in page) return collector.finish(page);

@@ -154,11 +154,13 @@ test("concurrent KEYS commands are limited, and a disconnect frees a place", () 
 
 test("KEYS fails above its reply limit, and recommends SCAN", () => {
   const { node, client } = world();
+  node.replyLimits.readBytesMax = 33_554_432;
   const keys = Array.from({ length: 1_000 }, () => ({ type: "bulk", bytes: new Uint8Array(1_000) }) as const);
   const one = { type: "integer", value: 1 } as const;
   node.reply = ({ spec }): Reply | undefined =>
     spec === KEY_PAGE ? { type: "array", items: [one, one, one, { type: "array", items: keys }] } : undefined;
-  expect(client.ask("KEYS", "*")).toMatch(/^-ERR the keys take more than 33554432 bytes together; use SCAN/);
+  expect(client.ask("KEYS", "*")).toMatch(/^-ERR the keys take more than 33554432 bytes .* together; use SCAN/);
+  expect(node.admission.replies.bytes).toBe(0);
   expect(client.ask("DBSIZE")).toBe(0);
 });
 

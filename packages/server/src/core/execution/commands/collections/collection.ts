@@ -1,11 +1,4 @@
-import {
-  ELEMENT_BYTES_MAX,
-  LEVEL_3,
-  type Level,
-  REPLY_BYTES_MAX,
-  type Slot,
-  VALUE_BYTES_MAX,
-} from "../../../base/index.ts";
+import { ELEMENT_BYTES_MAX, LEVEL_3, type Level, type Slot, VALUE_BYTES_MAX } from "../../../base/index.ts";
 import {
   FIRST_EXCLUSIVE_PAGE,
   hashMember,
@@ -19,7 +12,8 @@ import {
 } from "../../../storage/btree/index.ts";
 import { newRow, type Row, type RowKind } from "../../../storage/store/index.ts";
 import { err } from "../errors.ts";
-import { replyBytes } from "../replies.ts";
+import { objectCountOf, replyBytes, replyObjectsMax } from "../replies.ts";
+import { replyTooLarge, tooManyElements } from "../reply-errors.ts";
 import { slotFor } from "../slots.ts";
 import { WRONG_TYPE } from "../string-row.ts";
 import { type CommandContext, type CommandSpec, NOT_RESIDENT, type Reply } from "../types.ts";
@@ -240,16 +234,26 @@ function write(
   context.put(slot, key, newRow(type.kind, expiry, context.version, payload));
 }
 
-export const REPLY_TOO_LARGE: Reply = err(`the reply exceeds ${REPLY_BYTES_MAX} bytes; ask for less at once`);
+export type ReplyLimit = Pick<CommandContext, "replyBytesMax">;
 
 /** Collects the items of a reply, and aborts the command if the reply becomes too large. */
 export class ReplyItems {
   readonly items: Reply[] = [];
+  readonly #bytesMax: number;
+  readonly #objectsMax: number;
   #bytes = 0;
+  #objects = 0;
+
+  constructor({ replyBytesMax }: ReplyLimit) {
+    this.#bytesMax = replyBytesMax;
+    this.#objectsMax = replyObjectsMax(replyBytesMax);
+  }
 
   add(item: Reply): void {
     this.#bytes += replyBytes(item);
-    if (this.#bytes > REPLY_BYTES_MAX) throw new ReplyError(REPLY_TOO_LARGE);
+    if (this.#bytes > this.#bytesMax) throw new ReplyError(replyTooLarge(this.#bytesMax));
+    this.#objects += objectCountOf(item);
+    if (this.#objects > this.#objectsMax) throw new ReplyError(tooManyElements(this.#objectsMax));
     this.items.push(item);
   }
 

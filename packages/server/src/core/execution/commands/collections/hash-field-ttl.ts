@@ -72,7 +72,7 @@ const eachField = (
 
 function eachFieldOf(hash: Hash | undefined, fields: Args, none: Reply, step: FieldStep): Reply {
   if (hash === undefined) return array(fields.map(() => none));
-  const found = new ReplyItems();
+  const found = new ReplyItems(hash.context);
   eachMember(hash, fields, (field) => found.add(hash.has(field) ? step(hash, field) : none));
   if (hash.isChanged) hash.save();
   return array(found.items);

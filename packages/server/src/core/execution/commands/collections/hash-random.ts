@@ -6,7 +6,7 @@ import { type CommandContext, NIL, type Reply } from "../types.ts";
 import { arg, throwSyntaxError } from "./arguments.ts";
 import { ReplyError, ReplyItems } from "./collection.ts";
 import { Hash } from "./hash-value.ts";
-import { eachDrawn, eachRandom, parseInteger, RANDOM_MAX } from "./members.ts";
+import { eachDrawn, eachRandom, parseInteger, randomCountMax } from "./members.ts";
 
 type Args = readonly Uint8Array[];
 
@@ -33,7 +33,7 @@ export function randomOptions(args: Args): RandomOptions {
 export function randomFields(context: CommandContext, slot: Slot, args: Args): Reply {
   const { count, withValues } = randomOptions(args);
   const hash = Hash.find(context, slot, arg(args, 0));
-  const found = new ReplyItems();
+  const found = new ReplyItems(context);
   const visit = (): void => {
     found.bulk((hash as Hash).tree.tail);
     if (withValues) found.bulk((hash as Hash).fieldValue);
@@ -53,7 +53,7 @@ function eachRandomLive(hash: Hash, count: number, visit: () => void): void {
   const draw = (below: number): number => Math.floor(context.pages.random() * below);
   const given = new Set<number>();
   const isDistinct = count >= 0;
-  let left = Math.min(Math.abs(count), RANDOM_MAX);
+  let left = Math.min(Math.abs(count), randomCountMax(context));
   const step = (index: number): void => {
     if (isDistinct && given.has(index)) return;
     tree.seekAt(index);

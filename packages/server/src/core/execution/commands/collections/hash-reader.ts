@@ -64,7 +64,7 @@ export const countFields = (context: CommandContext, slot: Slot, args: Args): Re
 export function getFields(context: CommandContext, slot: Slot, args: Args): Reply {
   const fields = args.slice(1);
   if (!hash.find(context, slot, arg(args, 0))) return array(fields.map(() => NIL));
-  packer.begin();
+  packer.begin(context);
   eachMember(hash, fields, (field) => {
     if (hash.hasField(field)) hash.packFieldValue();
     else packer.nil();
@@ -74,7 +74,7 @@ export function getFields(context: CommandContext, slot: Slot, args: Args): Repl
 
 /** Implements HKEYS, HVALS and HGETALL. */
 export function getAll(context: CommandContext, slot: Slot, args: Args, what: "fields" | "values" | "both"): Reply {
-  packer.begin();
+  packer.begin(context);
   let count = 0;
   if (hash.find(context, slot, arg(args, 0))) {
     const { tree } = hash;

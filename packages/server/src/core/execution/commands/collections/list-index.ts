@@ -35,7 +35,7 @@ function range(context: CommandContext, slot: Slot, args: Args): Reply {
   const { tree } = reader;
   const from = Math.max(0, absolute(first, tree.count));
   const to = Math.min(tree.count, absolute(last, tree.count) + 1);
-  packer.begin();
+  packer.begin(context);
   let exists = from < to && tree.seekAt(from);
   for (let left = to - from; exists && left > 0; left -= 1) {
     packer.value(tree);

@@ -71,7 +71,7 @@ function take(list: Collection, side: Side, count: number): Reply[] {
   const { tree } = list;
   const { count: size } = tree;
   const taken = Math.min(count, size);
-  const found = new ReplyItems();
+  const found = new ReplyItems(list.context);
   let exists = taken > 0 && tree.seekAt(side === "left" ? 0 : size - 1);
   for (let left = taken; exists && left > 0; left -= 1) {
     found.bulk(tree.valueToKeep);

@@ -3,10 +3,10 @@ import { PageMissing, type Tree } from "../../../storage/btree/index.ts";
 import { err, NOT_AN_INTEGER } from "../errors.ts";
 import { parseInt64, parseShortInteger } from "../integer-text.ts";
 import { word } from "../keywords.ts";
-import { array, bulkText } from "../replies.ts";
+import { array, bulkText, replyObjectsMax } from "../replies.ts";
 import type { Reply } from "../types.ts";
 import { arg, throwSyntaxError } from "./arguments.ts";
-import { type Collection, ReplyError, ReplyItems } from "./collection.ts";
+import { type Collection, ReplyError, ReplyItems, type ReplyLimit } from "./collection.ts";
 
 const INVALID_CURSOR = err("invalid cursor");
 const PATTERN_TOO_LONG = err(`a pattern is at most ${PATTERN_BYTES_MAX} bytes long`);
@@ -72,8 +72,8 @@ export function scanMembers(
   visit: (tree: Tree, items: ReplyItems) => void,
 ): Reply {
   const { cursor, pattern, count } = scanOptions(args);
-  const found = new ReplyItems();
   if (value === undefined || tree === undefined || cursor >= CURSOR_END) return array([bulkText("0"), array([])]);
+  const found = new ReplyItems(value.context);
   const glob = pattern === undefined ? undefined : new Glob(latin1(pattern), true);
   tree.seek(cursorKey(cursor), new Uint8Array(0));
   let exists = tree.moveToElement();
@@ -98,7 +98,8 @@ export function scanWhole(
   visit: (tree: Tree, items: ReplyItems) => void,
 ): Reply {
   const { pattern } = scanOptions(args);
-  const found = new ReplyItems();
+  if (value === undefined) return array([bulkText("0"), array([])]);
+  const found = new ReplyItems(value.context);
   const glob = pattern === undefined ? undefined : new Glob(latin1(pattern), true);
   for (let exists = tree?.seekAt(0); tree !== undefined && exists; exists = tree.next()) {
     if (glob === undefined || glob.matches(latin1(tree.tail))) visit(tree, found);
@@ -141,7 +142,7 @@ function drawIndexes(value: Collection, size: number, wanted: number): Uint32Arr
 export function eachRandom(value: Collection, tree: Tree, count: number, visit: () => void): void {
   if (count < 0) {
     const draw = (): number => Math.floor(value.context.pages.random() * tree.count);
-    return eachDrawn(tree, Math.min(-count, RANDOM_MAX), draw, (index) => {
+    return eachDrawn(tree, Math.min(-count, randomCountMax(value.context)), draw, (index) => {
       tree.seekAt(index);
       visit();
     });
@@ -177,5 +178,5 @@ export function eachDrawn(
   }
 }
 
-/** The maximum number of random members. More would not fit into a reply. */
-export const RANDOM_MAX = 600_000;
+/** More random members than this need not be drawn, because these already exceed the limits of a reply. */
+export const randomCountMax = ({ replyBytesMax }: ReplyLimit): number => replyObjectsMax(replyBytesMax) + 1;

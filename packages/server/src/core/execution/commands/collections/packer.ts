@@ -1,9 +1,10 @@
-import { copyPart, digitsOf, putDigits, REPLY_BYTES_MAX } from "../../../base/index.ts";
+import { copyPart, digitsOf, putDigits } from "../../../base/index.ts";
 import type { Cursor } from "../../../storage/btree/index.ts";
 import { PackedEntries, PackedItems } from "../packed.ts";
 import { REPLY_OVERHEAD_BYTES } from "../replies.ts";
+import { replyTooLarge } from "../reply-errors.ts";
 import type { Reply } from "../types.ts";
-import { REPLY_TOO_LARGE, ReplyError } from "./collection.ts";
+import { ReplyError, type ReplyLimit } from "./collection.ts";
 
 /** Replies share buffers of this size, because allocating one per reply would cost more than filling it. */
 const BUFFER_BYTES = 64 * 1024;
@@ -26,16 +27,18 @@ const NOTHING: readonly Uint8Array[] = [];
  * Encodes the items of a reply as RESP directly from the pages, without allocating an object per item. Commands run one
  * at a time, so they share one instance. A command owns it from `begin` until it calls `items` or `entries`, or aborts.
  */
-class Packer {
+export class Packer {
   #raw: Uint8Array = new Uint8Array(BUFFER_BYTES);
   /** The start of the current reply. Earlier bytes belong to finished replies and are never overwritten. */
   #from = 0;
   #at = 0;
   #finishedParts: Uint8Array[] | undefined;
   #replyBytes = 0;
+  #replyBytesMax = 0;
   #isOfResp2 = false;
 
-  begin(): void {
+  begin({ replyBytesMax }: ReplyLimit): void {
+    this.#replyBytesMax = replyBytesMax;
     this.#at = this.#from;
     this.#finishedParts = undefined;
     this.#replyBytes = 0;
@@ -43,20 +46,19 @@ class Packer {
   }
 
   items(type: "array" | "set", count: number): Reply {
-    return new PackedItems(
-      type,
-      count,
-      this.#finishedParts ?? NOTHING,
-      this.#finish(),
-      this.#isOfResp2,
-      this.#replyBytes,
-    );
+    return new PackedItems(type, count, this.#takeParts(), this.#finish(), this.#isOfResp2, this.#replyBytes);
   }
 
   /** Finishes a map, or a list of member and score `pairs`. `count` includes both items of each entry. */
   entries(type: "map" | "pairs", count: number): Reply {
-    const isOfResp2 = type === "pairs";
-    return new PackedEntries(type, count, this.#finishedParts ?? NOTHING, this.#finish(), isOfResp2, this.#replyBytes);
+    return new PackedEntries(type, count, this.#takeParts(), this.#finish(), type === "pairs", this.#replyBytes);
+  }
+
+  /** The packer must not keep a finished reply alive, because that may be very large. */
+  #takeParts(): readonly Uint8Array[] {
+    const parts = this.#finishedParts ?? NOTHING;
+    this.#finishedParts = undefined;
+    return parts;
   }
 
   #finish(): Uint8Array {
@@ -83,7 +85,9 @@ class Packer {
 
   #account(bytes: number): void {
     this.#replyBytes += REPLY_OVERHEAD_BYTES + bytes;
-    if (this.#replyBytes > REPLY_BYTES_MAX) throw new ReplyError(REPLY_TOO_LARGE);
+    if (this.#replyBytes <= this.#replyBytesMax) return;
+    this.#finishedParts = undefined;
+    throw new ReplyError(replyTooLarge(this.#replyBytesMax));
   }
 
   #header(raw: Uint8Array, type: number, value: number): void {

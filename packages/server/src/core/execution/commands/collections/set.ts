@@ -98,7 +98,7 @@ function move(context: CommandContext, slot: Slot, args: Args): Reply {
 const reader = new InPlaceEditor(SET);
 
 function allMembers(context: CommandContext, slot: Slot, args: Args): Reply {
-  packer.begin();
+  packer.begin(context);
   if (!reader.find(context, slot, arg(args, 0))) return packer.items("set", 0);
   const { tree } = reader;
   for (let exists = tree.seekAt(0); exists; exists = tree.next()) packer.tail(tree);
@@ -122,7 +122,7 @@ function pop(context: CommandContext, slot: Slot, args: Args): Reply {
   const count = popCount(args);
   const set = findCollection(context, slot, arg(args, 0), SET);
   if (set === undefined) return count === undefined ? NIL : { type: "set", items: [] };
-  const found = new ReplyItems();
+  const found = new ReplyItems(context);
   const { tree } = set;
   const removedMembers = new ElementBatch(HASH_BYTES);
   eachRandom(set, tree, count ?? 1, () => {
@@ -143,7 +143,7 @@ function randomMembers(context: CommandContext, slot: Slot, args: Args): Reply {
   const count = randomCount(args);
   const set = findCollection(context, slot, arg(args, 0), SET);
   if (set === undefined) return count === undefined ? NIL : array([]);
-  const found = new ReplyItems();
+  const found = new ReplyItems(context);
   eachRandom(set, set.tree, count ?? 1, () => found.bulk(set.tree.tail));
   return count === undefined ? (found.items[0] as Reply) : array(found.items);
 }
@@ -193,7 +193,7 @@ function combine(sets: readonly (Tree | undefined)[], operation: Operation, limi
 const combineAndReply =
   (operation: Operation): Handler =>
   (context, slot, args) => {
-    const found = new ReplyItems();
+    const found = new ReplyItems(context);
     const members = combine(setsOf(context, slot, args, operation), operation);
     for (let at = 0; at < members.count; at += 1) found.bulk(members.tailOf(at));
     return { type: "set", items: found.items };

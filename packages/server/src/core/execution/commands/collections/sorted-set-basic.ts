@@ -189,7 +189,7 @@ function randomMembers(context: CommandContext, slot: Slot, args: Args): Reply {
   const { count, withScores } = randomOptions(args);
   const set = SortedSet.find(context, slot, arg(args, 0));
   if (set === undefined) return count === undefined ? NIL : array([]);
-  const found = new ReplyItems();
+  const found = new ReplyItems(context);
   const entries: Pair[] = [];
   eachRandom(set.value, set.tree, count ?? 1, () => {
     const { tail } = set.tree;

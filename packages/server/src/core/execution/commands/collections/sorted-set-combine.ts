@@ -184,7 +184,7 @@ const combineAndReply =
     const given = combination(name, operation, args, 0);
     const members = inOrderOfScores(combine(context, slot, operation, given));
     const order = members.sorted();
-    const reply = new ReplyItems();
+    const reply = new ReplyItems(context);
     for (const at of order) reply.bulk(members.tailOf(at));
     if (!given.withScores) return array(reply.items);
     return {

@@ -22,7 +22,7 @@ export type Pair = readonly [Reply, Reply];
 function popMembers(set: SortedSet, count: number, isMax: boolean): Pair[] {
   const { count: size } = set.tree;
   const taken = Math.min(count, size);
-  const found = new ReplyItems();
+  const found = new ReplyItems(set.value.context);
   const entries: Pair[] = [];
   const { tree } = set;
   eachFrom(tree, isMax ? size - 1 : 0, taken, isMax ? -1 : 1, () => {

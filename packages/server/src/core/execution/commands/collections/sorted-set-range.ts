@@ -152,7 +152,7 @@ const rangeHandler =
     const range = rangeOf(args.slice(1), form);
     const { withScores } = range;
     let count = 0;
-    packer.begin();
+    packer.begin(context);
     if (fastPath.find(context, slot, arg(args, 0))) {
       eachInRange(fastPath.tree, range, context.level, () => {
         fastPath.pack(withScores);

@@ -79,13 +79,14 @@ class Claim {
   readonly group: Group;
   readonly consumer: Consumer;
   readonly onlyIds: boolean;
-  readonly items: ReplyItems = new ReplyItems();
+  readonly items: ReplyItems;
 
   constructor(stream: Stream, group: Group, consumer: Consumer, onlyIds: boolean) {
     this.stream = stream;
     this.group = group;
     this.consumer = consumer;
     this.onlyIds = onlyIds;
+    this.items = new ReplyItems(stream.value.context);
   }
 
   /** Claims an entry. Call it after `stream.seek` has found the entry. */
@@ -183,7 +184,7 @@ function autoClaim(context: CommandContext, slot: Slot, args: Args): Reply {
   // Read one extra entry, whose ID becomes the cursor.
   group.eachPending(from, (id, pending) => scanned.push([id, pending]) <= most);
   const transfer = new Claim(stream, group, consumer, onlyIds);
-  const deleted = new ReplyItems();
+  const deleted = new ReplyItems(context);
   let left = count;
   let next: EntryId = scanned.length > most ? (scanned.pop() as (typeof scanned)[number])[0] : ID_ZERO;
   const step = ([id, pending]: (typeof scanned)[number]): void => {

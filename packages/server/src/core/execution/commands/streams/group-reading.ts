@@ -59,7 +59,7 @@ class GroupReader {
     const { group: asked, isNoAck } = this.#options;
     const name = (asked as NonNullable<ReadOptions["group"]>).consumer;
     const consumer = group.consumer(name) ?? group.createConsumer(stream, name, this.#nowMs);
-    packer.begin();
+    packer.begin(stream.value.context);
     const entries = id === undefined ? this.#deliverNew(source, consumer) : this.#deliverPending(source, consumer, id);
     // An empty history is included in the reply, because it tells the consumer that it has no pending entries.
     if (entries > 0 || (id !== undefined && !this.batch.isFull)) this.batch.add(key, packer.items("array", entries));

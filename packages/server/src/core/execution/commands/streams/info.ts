@@ -39,7 +39,7 @@ const known = (value: number | undefined): Reply => (value === undefined ? NIL :
 const lag = (stream: Stream, group: Group): Reply => known(lagRulesOf(stream).lag(stream, group));
 
 const groups: RunOnStream = (stream) => {
-  const found = new ReplyItems();
+  const found = new ReplyItems(stream.value.context);
   for (const group of Group.all(stream)) {
     found.add(
       mapOf([
@@ -58,7 +58,7 @@ const groups: RunOnStream = (stream) => {
 const consumers: RunOnStream = (stream, args, nowMs) => {
   const group = Group.find(stream, arg(args, 2));
   if (group === undefined) throw new ReplyError(noGroupOf(arg(args, 1), arg(args, 2)));
-  const found = new ReplyItems();
+  const found = new ReplyItems(stream.value.context);
   for (const { name, number, seenMs, activeMs } of group.consumers()) {
     found.add(
       mapOf([
@@ -83,7 +83,7 @@ function fullCount(args: Args): number | undefined {
 }
 
 function entries(stream: Stream, count: number): Reply {
-  const found = new ReplyItems();
+  const found = new ReplyItems(stream.value.context);
   eachEntry(stream.entries, ID_ZERO, ID_MAX, false, () => {
     found.add(entryReply(stream.entries.key, stream.entries.value));
     return found.items.length !== count;
@@ -91,21 +91,26 @@ function entries(stream: Stream, count: number): Reply {
   return array(found.items);
 }
 
-function pendingOfGroup(group: Group, count: number): Reply {
+function pendingOfGroup(stream: Stream, group: Group, count: number): Reply {
   const found: (readonly [id: Reply, consumer: number, deliveredMs: number, deliveries: number])[] = [];
   group.eachPending(ID_ZERO, (id, { consumer, deliveredMs, deliveries }) => {
     found.push([idReply(id), consumer, deliveredMs, deliveries]);
     return found.length !== count;
   });
   const names = new ConsumerNames(group);
-  const items = new ReplyItems();
+  const items = new ReplyItems(stream.value.context);
   for (const [id, consumer, deliveredMs, deliveries] of found)
     items.add(array([id, bulk(names.of(consumer)), integer(deliveredMs), integer(deliveries)]));
   return array(items.items);
 }
 
-function fullConsumer(group: Group, { name, number, seenMs, activeMs }: Consumer, count: number): Reply {
-  const items = new ReplyItems();
+function fullConsumer(
+  stream: Stream,
+  group: Group,
+  { name, number, seenMs, activeMs }: Consumer,
+  count: number,
+): Reply {
+  const items = new ReplyItems(stream.value.context);
   for (const id of group.pendingOf(number, ID_ZERO, count === 0 ? Number.POSITIVE_INFINITY : count)) {
     const pending = group.pending(id);
     if (pending !== undefined)
@@ -121,15 +126,15 @@ function fullConsumer(group: Group, { name, number, seenMs, activeMs }: Consumer
 }
 
 function fullGroup(stream: Stream, group: Group, count: number): Reply {
-  const found = new ReplyItems();
-  for (const consumer of group.consumers()) found.add(fullConsumer(group, consumer, count));
+  const found = new ReplyItems(stream.value.context);
+  for (const consumer of group.consumers()) found.add(fullConsumer(stream, group, consumer, count));
   return mapOf([
     ["name", bulk(group.name)],
     ["last-delivered-id", idReply(group.lastId)],
     ["entries-read", known(group.read)],
     ["lag", lag(stream, group)],
     ["pel-count", integer(group.pendingCount)],
-    ["pending", pendingOfGroup(group, count)],
+    ["pending", pendingOfGroup(stream, group, count)],
     ["consumers", array(found.items)],
   ]);
 }
@@ -156,7 +161,7 @@ const streamInfo: RunOnStream = (stream, args) => {
       ["last-entry", tree.count === 0 ? NIL : entryAt(tree.count - 1)],
     ]);
   }
-  const found = new ReplyItems();
+  const found = new ReplyItems(stream.value.context);
   for (const group of Group.all(stream)) found.add(fullGroup(stream, group, count));
   return mapOf([...summary, ["entries", entries(stream, count)], ["groups", array(found.items)]]);
 };

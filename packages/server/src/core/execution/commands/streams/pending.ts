@@ -42,10 +42,10 @@ function parseFilter(args: Args): PendingFilter | undefined {
 }
 
 /** The summary form: the number of pending entries, their lowest and highest ID, and the count per consumer. */
-function summary(group: Group): Reply {
+function summary(context: CommandContext, group: Group): Reply {
   const { pendingCount } = group;
   if (pendingCount === 0) return array([integer(0), NIL, NIL, NIL_ARRAY]);
-  const owners = new ReplyItems();
+  const owners = new ReplyItems(context);
   for (const { name, number } of group.consumers()) {
     const count = group.pendingCountOf(number);
     if (count > 0) owners.add(array([bulk(name), bulkText(String(count))]));
@@ -70,7 +70,8 @@ export class ConsumerNames {
   }
 }
 
-function list(group: Group, filter: PendingFilter, nowMs: number): Reply {
+function list(context: CommandContext, group: Group, filter: PendingFilter): Reply {
+  const { nowMs } = context;
   const { idleMs, from, to, count } = filter;
   const found: (readonly [EntryId, Pending])[] = [];
   const take = (id: EntryId, pending: Pending): boolean => {
@@ -95,7 +96,7 @@ function list(group: Group, filter: PendingFilter, nowMs: number): Reply {
     eachWithPrefetch(ids, (id) => found.length < count && take(id, prefetch(id)), prefetch);
   }
   const names = new ConsumerNames(group);
-  const items = new ReplyItems();
+  const items = new ReplyItems(context);
   for (const [id, { consumer: owner, deliveredMs, deliveries }] of found) {
     const idle = integer(Math.max(0, nowMs - deliveredMs));
     items.add(array([idReply(id), bulk(names.of(owner)), idle, integer(deliveries)]));
@@ -108,7 +109,7 @@ function pending(context: CommandContext, slot: Slot, args: Args): Reply {
   const stream = Stream.find(context, slot, arg(args, 0));
   const group = stream === undefined ? undefined : Group.find(stream, arg(args, 1));
   if (group === undefined) throw new ReplyError(noSuchGroup(arg(args, 0), arg(args, 1)));
-  return filter === undefined ? summary(group) : list(group, filter, context.nowMs);
+  return filter === undefined ? summary(context, group) : list(context, group, filter);
 }
 
 export const pendingCommands: readonly CommandSpec[] = defineCommands("stream", [

@@ -53,7 +53,7 @@ const range =
     const { from, to, count } = rangeOf(args, isReverse);
     if (!fastPath.find(context, slot, arg(args, 0))) return array([]);
     if (count === 0) return NIL_ARRAY;
-    packer.begin();
+    packer.begin(context);
     return packer.items("array", packEntries(from, to, isReverse, count));
   };
 
@@ -81,7 +81,7 @@ function read(context: CommandContext, slot: Slot, args: Args): Reply {
     const id = afterIds[at];
     const from = id === undefined ? undefined : nextId(id);
     if (from === undefined || !fastPath.find(context, slot, key) || compareBytes(fastPath.lastId, from) < 0) continue;
-    packer.begin();
+    packer.begin(context);
     const packed = packEntries(from, ID_MAX, false, count, batch);
     if (packed > 0) batch.add(key, packer.items("array", packed));
   }

@@ -22,7 +22,7 @@ const leaf: fc.Arbitrary<Reply> = fc.oneof(
 const packed: fc.Arbitrary<Reply> = fc
   .tuple(fc.constantFrom("array", "set", "map", "pairs"), fc.array(fc.tuple(bytes, score, fc.nat(5))))
   .map(([type, entries]) => {
-    packer.begin();
+    packer.begin({ replyBytesMax: Number.POSITIVE_INFINITY });
     for (const [member, value, form] of entries) {
       packer.bulk(member);
       if (type === "pairs") packer.score(value);

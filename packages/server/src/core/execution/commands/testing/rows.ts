@@ -6,6 +6,7 @@ import {
   type Level,
   latin1,
   latin1Bytes,
+  REPLY_BYTES_MAX,
   type Slot,
   slot,
 } from "../../../base/index.ts";
@@ -36,6 +37,7 @@ export class Rows implements CommandContext {
   level: Level = LEVEL_NEWEST;
   readonly latin1 = latin1;
   readonly workLeft = COMMAND_WORK_BYTES_MAX;
+  readonly replyBytesMax: number = REPLY_BYTES_MAX;
   readonly scripts: ShardScripts = testScripts().scripts;
   readonly pages: MapPages = new MapPages();
   readonly rows: Map<string, Row> = new Map();

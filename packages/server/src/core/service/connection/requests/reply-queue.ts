@@ -307,9 +307,8 @@ export class ReplyQueue {
       this.#silent -= 1;
       return;
     }
-    const bytes = replyBytes(reply);
-    if (bytes <= this.#largeFromBytes) return this.out.reply(reply);
-    this.streamed.add(reply, bytes, this.out);
+    if (replyBytes(reply) <= this.#largeFromBytes) return this.out.reply(reply);
+    this.streamed.add(reply, this.out);
     this.isBackedUp = true;
   }
 }

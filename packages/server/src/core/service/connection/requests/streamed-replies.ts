@@ -1,6 +1,6 @@
 import { mark } from "../../../base/index.ts";
 import type { ReplyMemory } from "../../../execution/admission/index.ts";
-import type { Reply } from "../../../execution/commands/index.ts";
+import { type Reply, replyMemoryBytes } from "../../../execution/commands/index.ts";
 import { ReplyStream, type ReplyWriter } from "../../../execution/resp/index.ts";
 import type { ClientSocket } from "./client-socket.ts";
 
@@ -38,11 +38,11 @@ export class StreamedReplies {
     return this.#queue.length > 0 && this.#socket.pendingBytes < this.#memory.limits.pieceBytes;
   }
 
-  /** Adds a reply of `bytes` bytes after the output that `out` holds. */
-  add(reply: Reply, bytes: number, out: ReplyWriter): void {
+  /** Adds a reply after the output that `out` holds. */
+  add(reply: Reply, out: ReplyWriter): void {
     mark("connection: large reply streamed");
     const before: Uint8Array[] = [];
-    let total = bytes;
+    let total = replyMemoryBytes(reply);
     out.drain((part) => {
       before.push(part);
       total += part.length;

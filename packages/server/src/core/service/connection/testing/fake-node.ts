@@ -23,7 +23,13 @@ import {
   type Slot,
   term,
 } from "../../../base/index.ts";
-import { AdmissionControl } from "../../../execution/admission/index.ts";
+import {
+  ADMISSION_LIMITS,
+  AdmissionControl,
+  LARGE_REPLY_LIMITS,
+  type LargeReplyLimits,
+  ReplyMemory,
+} from "../../../execution/admission/index.ts";
 import { type CommandContext, movedReply, NOT_RESIDENT, OK, type Reply } from "../../../execution/commands/index.ts";
 import { MapPages } from "../../../execution/commands/testing/map-pages.ts";
 import { databaseIn, keyIn, keysInMap, nameOf } from "../../../execution/commands/testing/names.ts";
@@ -109,10 +115,16 @@ export class FakeNode implements NodeApi {
   nowMs = 0;
   /** The clock of admission control. */
   clockMs: () => number = () => this.nowMs;
-  readonly admission: AdmissionControl = new AdmissionControl({
-    env: { monotonicMs: () => this.clockMs(), requestIteration: () => this.#askForPass() },
-    store: { memtableBytes: 0, flush: (done) => done() },
-  });
+  /** A test may change these before it opens a client. */
+  readonly replyLimits: { -readonly [Limit in keyof LargeReplyLimits]: number } = { ...LARGE_REPLY_LIMITS };
+  readonly admission: AdmissionControl = new AdmissionControl(
+    {
+      env: { monotonicMs: () => this.clockMs(), requestIteration: () => this.#askForPass() },
+      store: { memtableBytes: 0, flush: (done) => done() },
+    },
+    ADMISSION_LIMITS,
+    new ReplyMemory(this.replyLimits),
+  );
   readonly #writeCosts: WriteCosts = new WriteCosts({
     env: { monotonicMs: () => this.nowMs },
     admission: this.admission,

@@ -1,0 +1,40 @@
+import { expect, test } from "vitest";
+import { latin1Bytes, REPLY_OBJECTS_MAX } from "../../base/index.ts";
+import { LARGE_REPLY_LIMITS } from "../admission/index.ts";
+import { isParsable } from "../scripting/reply-parser.ts";
+import { Entries, Replica } from "./testing/replica.ts";
+
+const MIB = 1024 * 1024;
+const MGET_OF_18_MIB = `mget ${"a ".repeat(18).trim()}`;
+
+function replicaAt(level: number, readBytesMax = Number.POSITIVE_INFINITY): Replica {
+  const log = new Entries().raise(level);
+  log.add(`setrange a ${MIB - 1} x`, "sadd s m");
+  const replica = new Replica(1 << 30, { replies: { ...LARGE_REPLY_LIMITS, readBytesMax } });
+  replica.apply(log);
+  return replica;
+}
+
+test("a read has the reply limit of its shard's level, with the same error as before at level 2", () => {
+  expect(replicaAt(2).read(MGET_OF_18_MIB)).toBe(
+    "(error) ERR values are more than 16777216 bytes together; ask for fewer keys at a time",
+  );
+  expect(replicaAt(3, 17 * MIB).read(MGET_OF_18_MIB)).toMatch(/more than 17825792 bytes \(.*memoryMib.*\) together/);
+});
+
+test("more random members than fit into a reply are refused, not cut off", () => {
+  expect(replicaAt(3, 30 * MIB).read("srandmember s -1000000000")).toMatch(/the reply has more than 600000 elements/);
+});
+
+test("a script's reply is parsed only if its elements and texts are bounded", () => {
+  const replyOf = (head: string, item: string, count: number): Uint8Array =>
+    Buffer.concat([
+      latin1Bytes(head),
+      Buffer.alloc(item.length * count, item),
+      latin1Bytes(head === "+" ? "\r\n" : ""),
+    ]);
+  const withBulks = (count: number): Uint8Array => replyOf(`*${count}\r\n`, "$2\r\n\r\n\r\n", count);
+  expect(isParsable(withBulks(REPLY_OBJECTS_MAX - 1))).toBe(true);
+  expect(isParsable(withBulks(REPLY_OBJECTS_MAX))).toBe(false);
+  expect(isParsable(replyOf("+", "x", 17 * MIB))).toBe(false);
+});
