@@ -30,7 +30,7 @@ const mayImport = {
   replica: ["env", "admission", "raft", "wal", "store", "commands", "state-machine", "cluster"],
   messages: ["commands", "state-machine", "cluster"],
   upgrade: ["env", "commands", "state-machine", "cluster", "replica"],
-  leadership: ["env", "raft", "wal", "cluster", "messages", "replica", "upgrade"],
+  leadership: ["env", "admission", "raft", "wal", "cluster", "messages", "replica", "upgrade"],
   routing: ["env", "admission", "commands", "state-machine", "cluster", "messages", "replica", "leadership"],
   coordinator: ["env", "commands", "scripting", "state-machine", "cross-shard", "cluster", "replica"],
   node: [

@@ -210,6 +210,8 @@ export class Boot {
           waitFromWorkBytes: this.#options.random.stream("waits").pick([0, 0, 50_000]),
         },
         admissionLimits: sizes.admission,
+        // Commands are short here, so a node counts as busy much sooner.
+        busyLimits: { noticeMs: 10, clockCheckBytes: 8_192 },
       },
       ready,
       (error) => {

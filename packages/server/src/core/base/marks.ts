@@ -40,6 +40,7 @@ export const MARKS = [
   "forward: write expired unsent",
   "keyspace: flush waits for locks",
   "leadership: given to the preferred replica",
+  "leadership: heartbeats of a busy node substituted",
   "log: conflicting suffix replaced",
   "log: conflicting suffix replayed",
   "log: group rewritten with entries",

@@ -16,6 +16,12 @@ export interface PeerLinks {
   send(to: NodeId, message: Uint8Array, queuedBytesMax?: number, lasts?: boolean): void;
   /** Like `send`, for a large message in parts that the caller never modifies. */
   sendParts(to: NodeId, parts: readonly Uint8Array[]): void;
+  /**
+   * Sends a small message to all nodes that support format level 3, at once and ahead of all queued messages. It may be
+   * called in the middle of a command. With `isBlocked`, the receivers tolerate silence for longer, until the next call
+   * without it. A message with `isBlocked` may be lost; the last one without it arrives unless the link goes down.
+   */
+  sendBusy?(message: Uint8Array, isBlocked: boolean): void;
   /** Bytes queued for the node that the network has not yet accepted, including those sent since the last flush. */
   queuedBytes(to: NodeId): number;
   /** Writes the queued messages to the network. Called at the end of an event-loop iteration. */

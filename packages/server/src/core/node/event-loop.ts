@@ -3,7 +3,7 @@ import type { Env, PeerLinks } from "../env/index.ts";
 import type { AdmissionControl } from "../execution/admission/index.ts";
 import type { RaftCore, RaftEvents } from "../raft/index.ts";
 import { type Coordinator } from "../replication/coordinator/index.ts";
-import type { LeaderHints, Leadership } from "../replication/leadership/index.ts";
+import type { BusyNodes, LeaderHints, Leadership } from "../replication/leadership/index.ts";
 import type { Replica } from "../replication/replica/index.ts";
 import type { Requests } from "../replication/routing/index.ts";
 import type { Upgrade } from "../replication/upgrade/index.ts";
@@ -40,6 +40,7 @@ interface EventLoopDependencies {
   readonly coordinator: Coordinator;
   readonly hints: LeaderHints;
   readonly leadership: Leadership;
+  readonly busy: BusyNodes;
   readonly upgrade: Upgrade;
   readonly bootstrapBarrier: BootstrapBarrier;
   readonly mapChanges: MapChanges;
@@ -110,6 +111,7 @@ export class EventLoop {
     // Applying may have produced replies to forwarded requests. They must not wait for the next iteration.
     links.flush();
     requests.endIteration();
+    this.#deps.busy.endIteration();
     this.iterations.recordMs(env.monotonicMs() - startedMs);
   }
 
@@ -118,6 +120,7 @@ export class EventLoop {
     const { count } = this.#ticks;
     if (this.#ticks.taken === 1) leadership.campaignWherePreferred();
     const nowMs = env.monotonicMs();
+    this.#deps.busy.tick(nowMs);
     hints.tick(nowMs);
     this.#tickReplicas(nowMs);
     // Clock skew is checked on every tick, because log time follows the leader's clock and can never go back.
@@ -131,7 +134,7 @@ export class EventLoop {
     mapChanges.tick();
     this.#deps.reconciler.tick();
     this.#deps.upgrade.tick();
-    requests.tick();
+    requests.tick(this.#deps.busy.graceMs);
     this.#deps.coordinator.tick();
     admission.foregroundLoad.tick(nowMs);
     admission.replies.tick(nowMs);
@@ -153,7 +156,7 @@ export class EventLoop {
       if (isActive) isQuiescent = false;
       // Quiescent replicas are ticked less often, and staggered by group.
       const isDue = (this.#ticks.count + replica.group * QUIESCENT_TICK_INTERVAL) % HINT_TICKS === 0;
-      if (isActive || isDue) replica.tick(nowMs);
+      if (isActive || isDue) replica.tick(nowMs, this.#deps.busy.graceMs);
     }
     if (isQuiescent) this.#ticks.quiesce();
   }

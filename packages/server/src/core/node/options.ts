@@ -6,6 +6,7 @@ import type { ScriptEngine } from "../execution/scripting/index.ts";
 import type { ShardLimits } from "../execution/state-machine/index.ts";
 import type { RaftCore } from "../raft/index.ts";
 import type { ClusterMap, DirectoryLevels, NodeInfo } from "../replication/cluster/index.ts";
+import type { BusyLimits } from "../replication/leadership/index.ts";
 import type { Store } from "../storage/store/index.ts";
 import type { Log } from "../storage/wal/index.ts";
 
@@ -31,6 +32,7 @@ export interface NodeOptions {
   readonly admissionLimits?: AdmissionLimits | undefined;
   /** Defaults to the production limits. */
   readonly largeRequests?: LargeRequestLimits | undefined;
+  readonly busyLimits?: BusyLimits | undefined;
   /** The memory that a cross-shard batch may use for the rows that it reads, while this node is the coordinator. */
   readonly batchBytesMax?: number | undefined;
 }

@@ -2,7 +2,7 @@ import { type GroupId, type NodeId, type RateLimitedLog, unreachable } from "../
 import type { Env, PeerLinks, PeerLinksHandler } from "../env/index.ts";
 import type { RaftCore } from "../raft/index.ts";
 import type { NodeInfo } from "../replication/cluster/index.ts";
-import type { LeaderHints, Leadership } from "../replication/leadership/index.ts";
+import type { BusyNodes, LeaderHints, Leadership } from "../replication/leadership/index.ts";
 import { decodeMessage, MessageTag, type PeerMessage } from "../replication/messages/index.ts";
 import type { Replica } from "../replication/replica/index.ts";
 import type { Requests } from "../replication/routing/index.ts";
@@ -21,6 +21,7 @@ export interface PeerEventsDependencies {
   readonly map: LocalMap;
   readonly hints: LeaderHints;
   readonly leadership: Leadership;
+  readonly busy: BusyNodes;
   readonly bootstrapBarrier: BootstrapBarrier;
   readonly mapChanges: MapChanges;
   readonly upgrade: Upgrade;
@@ -66,6 +67,7 @@ export class PeerEvents implements PeerLinksHandler {
   onDown(node: NodeId, refused: boolean): void {
     const { env, hints, upgrade, requests, leadership } = this.#deps;
     hints.linkDown(node);
+    this.#deps.busy.linkDown(node);
     upgrade.linkDown(node);
     requests.onLinkDown(node);
     leadership.unreachable(node);
@@ -115,6 +117,8 @@ export class PeerEvents implements PeerLinksHandler {
         deps.map.peerHas(from, message.hints.mapVersion);
         deps.upgrade.heard(from, message.hints.levels, message.hints.hashSeeds);
         return deps.hints.receive(from, message.hints);
+      case MessageTag.busy:
+        return deps.busy.receive(from, message.notice);
       case MessageTag.mapRequest:
         return deps.map.sendTo(from);
       case MessageTag.map:

@@ -20,7 +20,7 @@ import {
 } from "../execution/state-machine/index.ts";
 import type { GroupStart, RaftCore, RaftEvents } from "../raft/index.ts";
 import { type ClusterMap, MetaStateMachine, nodeOf } from "../replication/cluster/index.ts";
-import type { LeaderHints } from "../replication/leadership/index.ts";
+import type { BusyNodes, LeaderHints } from "../replication/leadership/index.ts";
 import { encodeTransferMessage } from "../replication/messages/index.ts";
 import { type HostingNode, Replica, type Rerouted } from "../replication/replica/index.ts";
 import type { Requests } from "../replication/routing/index.ts";
@@ -52,6 +52,7 @@ interface HostDependencies {
   readonly numbers: UniqueNumbers;
   readonly requests: Requests;
   readonly hints: LeaderHints;
+  readonly busy: BusyNodes;
   readonly broadcast: Broadcast;
   readonly commandOf: (opcode: number) => CommandSpec | undefined;
   readonly onLeaderChange: (group: GroupId) => void;
@@ -182,6 +183,7 @@ export class ReplicaHost implements HostingNode {
       shardOf: (slot: Slot) => map.shardOf(slot),
       onEffect: (effect) => this.#onScriptEffect(effect),
       isTracing: () => requests.isTracing,
+      meter: this.#deps.busy.meter,
     };
   }
 

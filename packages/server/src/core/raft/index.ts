@@ -25,4 +25,5 @@ export {
   type Transition,
 } from "./conf-change.ts";
 export { createRaftCore, RAFT_CORE_OPTIONS } from "./create.ts";
+export { encodeEmptyHeartbeat } from "./heartbeats.ts";
 export * from "./types.ts";

@@ -46,6 +46,7 @@ export const FRAME_PING = 5;
 export const FRAME_PONG = 6;
 export const FRAME_JOIN_REQUEST = 7;
 export const FRAME_JOIN_REPLY = 8;
+export const FRAME_BUSY = 9;
 
 export interface Hello {
   readonly cluster: ClusterId;

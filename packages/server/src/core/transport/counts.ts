@@ -1,3 +1,5 @@
+import type { Link } from "./link.ts";
+
 /** Counters since the process started. The property names become part of metric names. */
 export const newCounts = (): Record<CountName, number> => ({
   peerMessagesSent: 0,
@@ -16,3 +18,13 @@ type CountName =
   | "peerDials"
   | "peerRefusals"
   | "peerBrokenStreams";
+
+/** The present state of the links, for metrics. */
+export function gaugesOf(links: Iterable<Link>): { readonly peerQueuedBytes: number; readonly peersUp: number } {
+  const gauges = { peerQueuedBytes: 0, peersUp: 0 };
+  for (const link of links) {
+    gauges.peerQueuedBytes += link.queue.bytes;
+    if (link.up) gauges.peersUp += 1;
+  }
+  return gauges;
+}

@@ -11,3 +11,8 @@ export const PEER_PING_MS = 1_000;
  * slow network.
  */
 export const PEER_SILENCE_MS = 5_000;
+/**
+ * The silence that is tolerated after a peer's first busy frame. TLS cannot write a second one before the peer's event
+ * loop runs again, so this must cover the longest command.
+ */
+export const PEER_BUSY_SILENCE_MS = 60_000;

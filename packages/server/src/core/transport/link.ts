@@ -1,4 +1,4 @@
-import { assert, type NodeId, type RateLimitedLog } from "../base/index.ts";
+import { assert, LEVEL_3, type NodeId, type RateLimitedLog } from "../base/index.ts";
 import type { CloseReason, Env, PeerLinksHandler } from "../env/index.ts";
 import type { NodeInfo } from "../replication/cluster/index.ts";
 import { FrameQueue } from "./frames.ts";
@@ -62,6 +62,8 @@ export class Link {
   /** Remaining redials that skip the backoff. */
   #redialsAtOnce: number = PEER_REDIALS_AT_ONCE;
   #pingedMs = 0;
+  /** The message that ends a busy period, if the control stream could not take it yet. */
+  #unsentBusyEnd: Uint8Array | undefined;
   /** True if the link has messages for the next flush. */
   dirty = false;
   droppedMessages = 0;
@@ -84,6 +86,31 @@ export class Link {
     const what = "messages to a peer that reads too slowly were dropped";
     warnings.log(nowMs, "warn", `queue ${this.node}`, what, fields);
     this.droppedMessages = 0;
+  }
+
+  /** The stream that is not the carrier. It is nearly always idle, so a frame on it leaves at once. */
+  #control(): PeerStream | undefined {
+    const stream = this.#carriedByOutgoing ? this.incoming : this.outgoing;
+    return stream?.peer === undefined ? undefined : stream;
+  }
+
+  /** See `PeerLinks.sendBusy`. */
+  sendBusy(message: Uint8Array, isBlocked: boolean): void {
+    const control = this.#control();
+    this.#unsentBusyEnd = undefined;
+    if (control === undefined || control.newest < LEVEL_3) return;
+    if (!control.blocked) control.sendBusy(message, isBlocked);
+    else if (!isBlocked) this.#unsentBusyEnd = message;
+  }
+
+  /** Call when a stream has drained. */
+  resendBusyEnd(): void {
+    if (this.#unsentBusyEnd !== undefined) this.sendBusy(this.#unsentBusyEnd, false);
+  }
+
+  /** Call every tick. While the peer is blocked, only the control stream's timeout applies. */
+  excuseBlockedPeer(): void {
+    if ((this.#control()?.blockedNotices ?? 0) > 0) this.carrier?.excuseSilence();
   }
 
   /** Call every tick. If the outgoing stream is ready, sends the registry's new changes and, when due, a ping. */

@@ -3,7 +3,7 @@ import type { CloseReason, Connection, ConnectionHandler, Env, Network } from ".
 import type { JoinRequest, NodeInfo } from "../replication/cluster/index.ts";
 import { ClusterIdCheck } from "./cluster-id-check.ts";
 import { FATAL_REFUSALS, type Hello, type Refusal } from "./codec.ts";
-import { newCounts } from "./counts.ts";
+import { gaugesOf, newCounts } from "./counts.ts";
 import { lengthOf } from "./frames.ts";
 import { HandshakeValidator } from "./handshake-validation.ts";
 import { Link, peerAddress } from "./link.ts";
@@ -102,6 +102,10 @@ class PeerNetwork implements Peers, StreamOwner {
     this.#dirty.push(link);
   }
 
+  sendBusy(message: Uint8Array, isBlocked: boolean): void {
+    for (const link of this.#links.values()) link.sendBusy(message, isBlocked);
+  }
+
   queuedBytes(to: NodeId): number {
     return this.#links.get(to)?.queue.bytes ?? 0;
   }
@@ -123,13 +127,7 @@ class PeerNetwork implements Peers, StreamOwner {
   }
 
   numbers(): Readonly<Record<string, number>> {
-    let queued = 0;
-    let up = 0;
-    for (const link of this.#links.values()) {
-      queued += link.queue.bytes;
-      if (link.up) up += 1;
-    }
-    return { ...this.#count, peerQueuedBytes: queued, peersUp: up };
+    return { ...this.#count, ...gaugesOf(this.#links.values()) };
   }
 
   update(map: PeersMap): void {
@@ -175,6 +173,7 @@ class PeerNetwork implements Peers, StreamOwner {
 
   #tickLink(link: Link): void {
     link.logDropped(this.#warnings, this.#nowMs, this.#registry.get(link.node)?.name);
+    link.excuseBlockedPeer();
     link.sendGossipAndPing(this.#registry, this.#nowMs);
     if (link.outgoing === undefined && !this.#wanted(link)) this.#links.delete(link.node);
   }
@@ -404,7 +403,7 @@ class PeerNetwork implements Peers, StreamOwner {
 
   onDrain(stream: PeerStream): void {
     const link = stream.peer === undefined ? undefined : this.#links.get(stream.peer.id);
-    if (link?.carrier !== stream) return;
+    if (link?.carrier !== stream) return link?.resendBusyEnd();
     link.queue.drained();
     this.#pump(link);
     // Large messages and replies wait outside the queue until it has room.

@@ -2,6 +2,7 @@ import { assert, ByteWriter, type ClusterId, type ErrorCode, LEVEL_1, type Level
 import type { CloseReason, Connection, ConnectionHandler, Env } from "../env/index.ts";
 import type { JoinReply, JoinRequest, NodeInfo } from "../replication/cluster/index.ts";
 import {
+  FRAME_BUSY,
   FRAME_GOSSIP,
   FRAME_HELLO,
   FRAME_JOIN_REPLY,
@@ -28,7 +29,7 @@ import {
 } from "./codec.ts";
 import { beginFrame, eachMessage, endFrame, FrameReader } from "./frames.ts";
 import { encodeJoinReply, encodeJoinRequest, readJoinReply, readJoinRequest } from "./join-codec.ts";
-import { PEER_FRAME_BYTES_MAX, PEER_SILENCE_MS } from "./limits.ts";
+import { PEER_BUSY_SILENCE_MS, PEER_FRAME_BYTES_MAX, PEER_SILENCE_MS } from "./limits.ts";
 
 const KIB = 1024;
 
@@ -92,6 +93,8 @@ export class PeerStream implements ConnectionHandler {
   closed = false;
   /** The version of the peer registry up to which changes were sent to the peer. */
   gossipedVersion = 0;
+  /** The number of consecutive busy frames in which the peer has said that it is blocked. */
+  blockedNotices = 0;
 
   readonly #env: Env;
   readonly #owner: StreamOwner;
@@ -158,8 +161,14 @@ export class PeerStream implements ConnectionHandler {
   overdue(nowMs: number): "late" | "silent" | undefined {
     if (this.#heard) this.#heardMs = nowMs;
     this.#heard = false;
-    if (this.peer !== undefined) return nowMs - this.#heardMs > PEER_SILENCE_MS ? "silent" : undefined;
+    const silenceMsMax = this.blockedNotices === 1 ? PEER_BUSY_SILENCE_MS : PEER_SILENCE_MS;
+    if (this.peer !== undefined) return nowMs - this.#heardMs > silenceMsMax ? "silent" : undefined;
     return nowMs - this.startedMs > (this.#connecting ? PEER_DIAL_MS : PEER_HANDSHAKE_MS) ? "late" : undefined;
+  }
+
+  /** Restarts the timeout for silence, as if the peer had sent something. */
+  excuseSilence(): void {
+    this.#heard = true;
   }
 
   /** Returns true if at least one direction has carried no message since the last call. */
@@ -213,6 +222,14 @@ export class PeerStream implements ConnectionHandler {
     this.#send((out) => {
       out.u8(FRAME_GOSSIP);
       writeNodes(out, nodes);
+    });
+  }
+
+  sendBusy(message: Uint8Array, isBlocked: boolean): void {
+    this.#send((out) => {
+      out.u8(FRAME_BUSY);
+      out.u8(isBlocked ? 1 : 0);
+      out.bytes(message);
     });
   }
 
@@ -325,6 +342,9 @@ export class PeerStream implements ConnectionHandler {
       this.#owner.onRefusal(this, readRefusal(rest));
     } else if (kind === FRAME_GOSSIP && this.peer !== undefined) {
       this.#owner.onGossip(this, readGossip(rest));
+    } else if (kind === FRAME_BUSY && this.peer !== undefined && rest.length > 1) {
+      this.blockedNotices = rest[0] === 0 ? 0 : this.blockedNotices + 1;
+      this.#owner.onMessage(this, rest.subarray(1));
     } else if (kind === FRAME_PING && this.peer !== undefined && rest.length === 0) {
       this.#send((out) => out.bytes(PONG_BODY));
     } else if (kind !== FRAME_PONG || !this.#dialed() || rest.length > 0) {

@@ -100,7 +100,10 @@ export class BatchLoop {
     const { env } = this.#deps;
     for (;;) {
       yield () => this.#queue.length > 0 && this.#shards.areReady;
-      const selected = this.#queue.select(this.#previous === "tooLarge" ? 1 : BATCH_REQUESTS_MAX, env.monotonicMs());
+      const selected = this.#queue.select(
+        this.#previous === "tooLarge" ? 1 : BATCH_REQUESTS_MAX,
+        env.monotonicMs() - (this.#deps.busy?.graceMs ?? 0),
+      );
       if (selected.length > 0) yield* this.#runBatch(selected);
       this.#batchDeps.cache.shrink(ROW_CACHE_BYTES);
       this.#deps.requests().retry(this.replica.group);

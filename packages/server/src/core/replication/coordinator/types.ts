@@ -18,6 +18,8 @@ export interface CoordinatorDependencies {
     retry(group: GroupId): void;
   };
   scripts(): ScriptDependencies;
+  /** Request timeouts are extended by this much, because a node was busy with a long command. */
+  readonly busy?: { readonly graceMs: number };
   readonly commandLimits: CommandLimits;
   /** The memory that one batch may use for the rows that it reads. */
   readonly batchBytesMax: number;

@@ -7,6 +7,8 @@
  *
  * It does not: run elections (the Raft core does), or send requests to leaders (`routing/` does).
  */
+
+export { type BusyLimits, BusyNodes } from "./busy-nodes.ts";
 export type { CatchUp } from "./catch-up.ts";
 export type { ClockSkewMonitor } from "./clock-skew.ts";
 export { databasesOf, type LeaderHint, LeaderHints } from "./hints.ts";

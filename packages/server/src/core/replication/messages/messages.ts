@@ -39,6 +39,7 @@ import {
   slotField,
 } from "../../execution/state-machine/index.ts";
 import { type ClusterMap, decodeMap, type GroupReport, type GroupStep, type NodeLevels } from "../cluster/index.ts";
+import { type BusyNotice, decodeBusyNotice } from "./busy-notice.ts";
 import { decodeMessagePart, type MessagePart } from "./message-part.ts";
 import { decodeReplyPiece, decodeReplyPull, type ReplyPiece, type ReplyPull } from "./reply-transfer.ts";
 import { MessageTag } from "./tags.ts";
@@ -167,6 +168,7 @@ export type PeerMessage =
   | { readonly tag: typeof MessageTag.mapRequest }
   | { readonly tag: typeof MessageTag.map; readonly map: ClusterMap }
   | { readonly tag: typeof MessageTag.published; readonly published: Published }
+  | { readonly tag: typeof MessageTag.busy; readonly notice: BusyNotice }
   | { readonly tag: typeof MessageTag.members; readonly members: MembersMessage }
   | { readonly tag: typeof MessageTag.part; readonly part: MessagePart };
 
@@ -202,6 +204,8 @@ export function decodeMessage(bytes: Uint8Array): PeerMessage {
       return { tag, published: decodePublished(input) };
     case MessageTag.members:
       return { tag, members: decodeMembers(input.take(input.remaining)) };
+    case MessageTag.busy:
+      return { tag, notice: decodeBusyNotice(input) };
     case MessageTag.part:
       return { tag, part: decodeMessagePart(input) };
     default:

@@ -15,4 +15,5 @@ export const MessageTag = {
   part: 10,
   replyPull: 40,
   replyPiece: 41,
+  busy: 50,
 } as const;

@@ -7,6 +7,9 @@ import type { Batch } from "./batches.ts";
 import type { Proposals } from "./proposals.ts";
 import type { NodeServices, ReplicaView } from "./types.ts";
 
+/** Fetching this many rows takes longer than a tick. */
+const LONG_FETCH_ROWS = 4_096;
+
 /** Applies committed entries to one state machine, command by command. */
 export class Applier {
   readonly #node: NodeServices;
@@ -25,6 +28,7 @@ export class Applier {
   #confChange: Entry | undefined;
   /** The end of the current time slice. */
   #untilMs = 0;
+  #isInLongCommand = false;
 
   constructor(
     node: NodeServices,
@@ -49,6 +53,11 @@ export class Applier {
   /** The remaining entries will probably have to read rows from the engine. */
   get needsEngine(): boolean {
     return this.#queue.length > 0 && this.#queue.hasRecentMisses;
+  }
+
+  /** The next command is a transaction between two of its time slices, or waits for thousands of rows. */
+  get isInLongCommand(): boolean {
+    return this.#isInLongCommand && this.#queue.length > 0;
   }
 
   prefetch(entry: Entry): void {
@@ -144,6 +153,8 @@ export class Applier {
     const { commandsApplied } = applied;
     try {
       const missing = this.#stateMachine.apply(entry, this.#batch, this.#isTimeSliceOver);
+      const isSuspended = missing?.length === 0 && applied.commandsApplied === commandsApplied;
+      this.#isInLongCommand = isSuspended || (missing?.length ?? 0) >= LONG_FETCH_ROWS;
       if (missing === undefined) return true;
       if (applied.commandsApplied > commandsApplied) this.#queue.progressed();
       const { keysNeeded } = this.#stateMachine;

@@ -169,11 +169,11 @@ export class ReadServer {
   }
 
   /** Postpones forwarded reads that have waited long, because their clients may have gone. The sender asks again. */
-  tick(nowMs: number): void {
+  tick(nowMs: number, graceMs = 0): void {
     this.#keyReads.waits.tick(nowMs);
     // A Set with constant insertions and deletions is rebuilt now and then (docs/inside/speed.md).
     if (this.#fetching.size > 0) this.#fetching = new Set(this.#fetching);
-    for (const serving of this.#takeLocked(({ read }) => nowMs - read.arrivedMs >= REQUEST_MS_MAX)) {
+    for (const serving of this.#takeLocked(({ read }) => nowMs - read.arrivedMs >= REQUEST_MS_MAX + graceMs)) {
       release(serving).request.complete(STILL_LOCKED);
     }
     if (this.#waiting === 0) return;

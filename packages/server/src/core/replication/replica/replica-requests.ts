@@ -182,9 +182,9 @@ export class ReplicaRequests {
   }
 
   /** Fails the requests that have waited too long. */
-  tick(nowMs: number): void {
-    this.#serving.tick(nowMs);
-    const limit = nowMs - REQUEST_MS_MAX;
+  tick(nowMs: number, graceMs: number): void {
+    this.#serving.tick(nowMs, graceMs);
+    const limit = nowMs - graceMs - REQUEST_MS_MAX;
     this.proposals.expire(limit);
     for (const read of this.#reads.takeOlder(limit)) read.request.complete(READ_TIMEOUT);
   }

@@ -136,6 +136,11 @@ export class Replica implements ReplicaView, StateEvents {
     return this.#state.applier.needsEngine && !this.leads && !this.requests.hasWritesInDoubt;
   }
 
+  /** The replica leads, and is applying a command that takes many iterations of the event loop. */
+  get leadsLongCommand(): boolean {
+    return this.#state.applier.isInLongCommand && this.leads;
+  }
+
   /**
    * Applies committed entries, replies to their writes and serves reads. The node calls it after the iteration's
    * messages have been sent. Returns true if the time slice ended before all entries were applied.
@@ -161,13 +166,14 @@ export class Replica implements ReplicaView, StateEvents {
     return isOutOfTime;
   }
 
-  tick(nowMs: number): void {
+  /** `graceMs` extends the timeouts of requests, because a node was busy with a long command. */
+  tick(nowMs: number, graceMs = 0): void {
     if (this.stopped !== undefined) return;
     this.requests.resume();
     if (this.corruption !== undefined && this.#node.log.exceedsRetention(this.group)) return this.stopVoting();
     this.transfers.tick();
     this.#state.tickJobs(nowMs);
-    this.requests.tick(nowMs);
+    this.requests.tick(nowMs, graceMs);
     // Wake up in case the memtable was full. The flush that made room wakes only the replicas whose rows it wrote.
     if (!this.requests.isIdle || this.#state.applier.length > 0) this.wake();
   }

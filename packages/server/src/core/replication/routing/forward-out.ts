@@ -206,15 +206,15 @@ export class ForwardOut {
     this.#reads.onLinkDown(node);
   }
 
-  tick(): void {
-    const now = this.#dependencies.env.monotonicMs();
+  tick(graceMs = 0): void {
+    const now = this.#dependencies.env.monotonicMs() - graceMs;
     for (const stream of this.#allStreams()) {
       this.#expire(stream, now);
       // Sending writes again is harmless, because the session deduplicates them.
       if (isLost(stream, now)) this.#rewind(stream);
       this.retarget(stream.group);
     }
-    this.#reads.tick();
+    this.#reads.tick(graceMs);
     // Recreate the Map, because V8 would otherwise keep its abandoned hash tables alive (docs/inside/speed.md).
     this.#waiting = new Map(this.#waiting);
   }

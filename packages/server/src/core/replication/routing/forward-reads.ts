@@ -177,8 +177,8 @@ export class ForwardReads {
     for (const [group, reads] of this.#groups) this.#requeue(group, reads, (read) => read.target === node);
   }
 
-  tick(): void {
-    const now = this.#dependencies.env.monotonicMs();
+  tick(graceMs = 0): void {
+    const now = this.#dependencies.env.monotonicMs() - graceMs;
     // Maps with constant insertions and deletions are rebuilt now and then (docs/inside/speed.md).
     this.#byId = new Map(this.#byId);
     this.#groups = new Map(this.#groups);

@@ -187,11 +187,12 @@ export class Requests {
     this.largeMessages.pump();
   }
 
-  tick(): void {
+  /** `graceMs` extends the timeouts of requests, because a node was busy with a long command. */
+  tick(graceMs: number): void {
     const untilMs = this.#tracingUntilMs;
     if (untilMs !== undefined && this.#dependencies.env.monotonicMs() >= untilMs) this.#tracingUntilMs = undefined;
-    this.#router.tick();
-    this.#out.tick();
+    this.#router.tick(graceMs);
+    this.#out.tick(graceMs);
     const nowMs = this.#dependencies.env.monotonicMs();
     this.replySender.tick(nowMs);
     this.replyReceiver.tick(nowMs);

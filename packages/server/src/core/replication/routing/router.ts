@@ -144,8 +144,8 @@ export class Router {
     else if (done > 0) this.#queues.set(group, queue.slice(done));
   }
 
-  tick(): void {
-    const limit = this.#arrivals.nowMs() - LEADERLESS_HOLD_MS;
+  tick(graceMs = 0): void {
+    const limit = this.#arrivals.nowMs() - graceMs - LEADERLESS_HOLD_MS;
     for (const group of Array.from(this.#queues.keys())) {
       this.drain(group);
       const queue = this.#queues.get(group) ?? [];

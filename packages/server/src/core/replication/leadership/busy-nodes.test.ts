@@ -1,0 +1,114 @@
+import { expect, test } from "vitest";
+import { type NodeId, REQUEST_MS_MAX, TICK_MS } from "../../base/index.ts";
+import { Role } from "../../raft/index.ts";
+import { Cluster } from "../../raft/testing/cluster.ts";
+import { GROUP } from "../../raft/testing/replica.ts";
+import type { CurrentMap } from "../cluster/index.ts";
+import { decodeMessage, MessageTag } from "../messages/index.ts";
+import type { Replica } from "../replica/index.ts";
+import { BusyNodes } from "./busy-nodes.ts";
+import { GRACE_MS_MAX, TimeoutGrace } from "./timeout-grace.ts";
+
+const IDS = [1, 2, 3];
+const nodeOf = (id: number): NodeId => `node ${id}` as NodeId;
+
+/** Three real Raft cores, of which the first leads. A blocked node neither ticks nor reads messages. */
+class Nodes {
+  readonly raft = new Cluster(1);
+  readonly busy = new Map<number, BusyNodes>();
+  readonly blocked = new Set<number>();
+  areNoticesLost = false;
+  nowMs = 0;
+
+  constructor() {
+    this.raft.bootstrap(IDS);
+    this.raft.get(1).core.campaign(GROUP);
+    this.raft.settle();
+    const replicas = IDS.map((id) => ({ replica: id, node: nodeOf(id) }));
+    const map = { current: { meta: { replicas }, shards: [{ group: GROUP, replicas }] } } as unknown as CurrentMap;
+    for (const id of IDS) {
+      const state = this.raft.get(id);
+      const replica = Object.create(state, {
+        group: { value: GROUP },
+        leads: { get: () => state.role === Role.leader },
+      });
+      const env = { monotonicMs: () => this.nowMs, requestIteration: () => undefined };
+      const links = { sendBusy: (bytes: Uint8Array) => this.#deliver(id, bytes) };
+      this.busy.set(
+        id,
+        new BusyNodes({ env, links, raft: state.core, map, replicas: new Map([[GROUP, replica as Replica]]) }),
+      );
+    }
+  }
+
+  #deliver(from: number, bytes: Uint8Array): void {
+    const message = decodeMessage(bytes);
+    if (message.tag !== MessageTag.busy || this.areNoticesLost) return;
+    for (const id of IDS)
+      if (id !== from && !this.blocked.has(id)) this.busy.get(id)?.receive(nodeOf(from), message.notice);
+  }
+
+  pass(ms: number): void {
+    for (let left = ms; left > 0; left -= TICK_MS) {
+      this.nowMs += TICK_MS;
+      for (const [id, busy] of this.busy) {
+        if (this.blocked.has(id)) busy.meter.step();
+        else this.#iterate(id, busy);
+      }
+    }
+  }
+
+  #iterate(id: number, busy: BusyNodes): void {
+    this.raft.deliver(this.raft.take(({ to }) => to === id));
+    busy.tick(this.nowMs);
+    this.raft.get(id).core.tick(GROUP, Number.POSITIVE_INFINITY);
+    this.raft.get(id).run();
+    busy.endIteration();
+  }
+
+  get leaders(): number[] {
+    return IDS.map((id) => this.raft.get(id).leader);
+  }
+}
+
+test.each([
+  ["the leader", [1]],
+  ["both followers", [2, 3]],
+])("leadership stays while a long command blocks %s, but not without the notices", (_, ids) => {
+  for (const areNoticesLost of [false, true]) {
+    const nodes = new Nodes();
+    nodes.areNoticesLost = areNoticesLost;
+    for (const id of ids) nodes.blocked.add(id);
+    nodes.pass(3_000);
+    expect(nodes.leaders.every((leader) => leader === 1)).toBe(!areNoticesLost);
+    if (areNoticesLost) continue;
+    nodes.blocked.clear();
+    nodes.pass(2_000);
+    expect(nodes.leaders).toEqual([1, 1, 1]);
+    for (const busy of nodes.busy.values()) expect(Math.abs(busy.graceMs - 3_000)).toBeLessThanOrEqual(200);
+  }
+});
+
+test("a blocked leader whose link goes down is replaced", () => {
+  const nodes = new Nodes();
+  nodes.blocked.add(1);
+  nodes.pass(1_000);
+  nodes.areNoticesLost = true;
+  for (const busy of nodes.busy.values()) busy.linkDown(nodeOf(1));
+  nodes.pass(3_000);
+  expect([2, 3]).toContain(nodes.leaders[1]);
+});
+
+test("the grace covers the busy time that a waiting request can have seen, up to a limit", () => {
+  const grace = new TimeoutGrace();
+  grace.advance(4_000, true);
+  grace.advance(REQUEST_MS_MAX - 1_000, false);
+  grace.advance(500, true);
+  expect(grace.ms).toBe(4_500);
+  grace.advance(2_000, false);
+  expect(grace.ms).toBe(500);
+  grace.advance(10 * GRACE_MS_MAX, true);
+  expect(grace.ms).toBe(GRACE_MS_MAX);
+  grace.advance(REQUEST_MS_MAX + 1, false);
+  expect(grace.ms).toBe(0);
+});

@@ -1,0 +1,133 @@
+import { type GroupId, mark, type NodeId } from "../../base/index.ts";
+import type { Env, PeerLinks } from "../../env/index.ts";
+import { WorkMeter } from "../../execution/admission/index.ts";
+import { encodeEmptyHeartbeat, type RaftCore, Role } from "../../raft/index.ts";
+import { type CurrentMap, membersOf, nodeOf } from "../cluster/index.ts";
+import { type BusyNotice, encodeBusyNotice } from "../messages/index.ts";
+import type { Replica } from "../replica/index.ts";
+import { TimeoutGrace } from "./timeout-grace.ts";
+
+export interface BusyLimits {
+  /** A node that has not returned to its event loop for this long tells its peers, and repeats that at this interval. */
+  readonly noticeMs: number;
+  /** The clock is read after this much work. */
+  readonly clockCheckBytes: number;
+}
+
+export const BUSY_LIMITS: BusyLimits = { noticeMs: 100, clockCheckBytes: 1024 * 1024 };
+
+/** Work that is about to begin is assumed to proceed at this speed. */
+const WORK_BYTES_PER_MS = 500_000;
+/** Between two notices of a blocked peer, its heartbeats are substituted at this interval, well within an election timeout. */
+const SUBSTITUTE_TICKS = 4;
+
+export interface BusyNodesDependencies {
+  readonly env: Pick<Env, "monotonicMs" | "requestIteration">;
+  readonly links: Pick<PeerLinks, "sendBusy">;
+  readonly raft: Pick<RaftCore, "step">;
+  readonly map: CurrentMap;
+  readonly replicas: ReadonlyMap<GroupId, Replica>;
+}
+
+/**
+ * Keeps a long command from looking like a failure. The Raft core cannot run in the middle of a command, so the node
+ * sends busy notices instead. A receiver substitutes the sender's heartbeats and heartbeat responses until the sender
+ * says that it is back, or its link goes down. So nobody starts an election, and no leader steps down for lack of a
+ * quorum. The substitutes commit nothing and confirm no read, so a wrong notice can only delay a failover.
+ */
+export class BusyNodes {
+  /** Everything on this node that may run for long adds its work here. */
+  readonly meter: WorkMeter;
+  readonly #deps: BusyNodesDependencies;
+  readonly #noticeMs: number;
+  readonly #grace: TimeoutGrace = new TimeoutGrace();
+  readonly #blockedPeers: Map<NodeId, BusyNotice> = new Map();
+  /** The time of the next notice, if the meter has reported work since the last iteration ended. */
+  #noticeAtMs: number | undefined;
+  #isBlocked = false;
+  /** This node or a peer has been busy since the last tick. */
+  #wasBusy = false;
+  #tickMs: number;
+  #ticks = 0;
+
+  constructor(deps: BusyNodesDependencies, { noticeMs, clockCheckBytes }: BusyLimits = BUSY_LIMITS) {
+    this.#deps = deps;
+    this.#noticeMs = noticeMs;
+    this.#tickMs = deps.env.monotonicMs();
+    this.meter = new WorkMeter((comingBytes) => this.#onWork(comingBytes), clockCheckBytes);
+  }
+
+  /** By how much the timeouts of requests are extended at present. */
+  get graceMs(): number {
+    return this.#grace.ms;
+  }
+
+  #onWork(comingBytes: number): void {
+    const { env } = this.#deps;
+    const nowMs = env.monotonicMs();
+    if (this.#noticeAtMs === undefined) {
+      this.#noticeAtMs = nowMs + this.#noticeMs;
+      // Work can also happen between iterations, and only the end of an iteration ends it.
+      env.requestIteration();
+    }
+    if (nowMs + comingBytes / WORK_BYTES_PER_MS < this.#noticeAtMs) return;
+    this.#noticeAtMs = nowMs + this.#noticeMs;
+    this.#notify(true);
+  }
+
+  endIteration(): void {
+    this.#noticeAtMs = undefined;
+    if (this.#isBlocked) this.#notify(false);
+  }
+
+  #notify(isBlocked: boolean): void {
+    this.#isBlocked = isBlocked;
+    this.#wasBusy = true;
+    const leads = [...this.#deps.replicas.values()].filter((replica) => replica.leads);
+    this.#deps.links.sendBusy?.(encodeBusyNotice({ isBlocked, leads }), isBlocked);
+  }
+
+  receive(from: NodeId, notice: BusyNotice): void {
+    this.#wasBusy = true;
+    if (notice.isBlocked) this.#blockedPeers.set(from, notice);
+    // A sender that was never blocked sends its own heartbeats.
+    else if (!this.#blockedPeers.delete(from)) return;
+    this.#substituteHeartbeats(from, notice);
+  }
+
+  linkDown(node: NodeId): void {
+    this.#blockedPeers.delete(node);
+  }
+
+  /** Call this before the Raft core and the requests are ticked. */
+  tick(nowMs: number): void {
+    // A command that takes many iterations blocks no heartbeats, but the requests behind it wait all the same.
+    for (const replica of this.#deps.replicas.values()) {
+      if (!replica.leadsLongCommand) continue;
+      this.#notify(false);
+      break;
+    }
+    this.#grace.advance(nowMs - this.#tickMs, this.#wasBusy || this.#blockedPeers.size > 0);
+    this.#tickMs = nowMs;
+    this.#wasBusy = false;
+    this.#ticks += 1;
+    if (this.#ticks % SUBSTITUTE_TICKS > 0) return;
+    for (const [node, notice] of this.#blockedPeers) this.#substituteHeartbeats(node, notice);
+  }
+
+  #substituteHeartbeats(node: NodeId, { leads }: BusyNotice): void {
+    const { raft, map, replicas } = this.#deps;
+    mark("leadership: heartbeats of a busy node substituted");
+    for (const { group, term } of leads) {
+      const replica = replicas.get(group);
+      if (replica === undefined || replica.stopped !== undefined || replica.term !== term) continue;
+      if (nodeOf(map.current, group, replica.leader) !== node) continue;
+      raft.step(group, encodeEmptyHeartbeat("heartbeat", replica.leader, replica.id, term));
+    }
+    for (const { group, id, term, role, stopped } of replicas.values()) {
+      if (role !== Role.leader || stopped !== undefined) continue;
+      const member = membersOf(map.current, group).find((each) => each.node === node);
+      if (member !== undefined) raft.step(group, encodeEmptyHeartbeat("response", member.replica, id, term));
+    }
+  }
+}
