@@ -5,10 +5,9 @@ import { ClientError } from "./errors.ts";
 import { RETRY_DELAY_MS_MAX, RETRY_DELAY_MS_MIN } from "./limits.ts";
 import { RespError, type RespValue } from "./protocol/index.ts";
 import type { CallOptions, Requests } from "./requests.ts";
-import { type Args, closed } from "./routing/index.ts";
+import { type Args, closed, FORWARD } from "./routing/index.ts";
 import { addressName } from "./slot-map.ts";
 
-const FORWARD: Args = ["SHERD.FORWARD"];
 const TRANSIENT_ERRORS: ReadonlySet<string> = new Set(["TRYAGAIN", "CLUSTERDOWN", "LOADING"]);
 
 export interface KeylessRequest {

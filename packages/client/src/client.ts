@@ -104,7 +104,8 @@ export class Client<V = string> implements AsyncDisposable {
 
   /**
    * Returns the values of several keys in the order of `keys`, with null for each missing key. The keys can be in any
-   * shards. They are read concurrently and independently, so the result is not a snapshot.
+   * shards. They are read concurrently and independently, so the result is not a snapshot. For one, use
+   * {@link Client.transaction}.
    *
    * @throws `PartialFailure` if any read fails. The error holds the other results.
    * @example
@@ -218,11 +219,11 @@ export class Client<V = string> implements AsyncDisposable {
   /**
    * Runs an optimistic transaction (WATCH, MULTI, EXEC). The writes of `body` are buffered, and are committed
    * atomically if no key that `body` read has changed. Otherwise `body` runs again, so it should have no other side
-   * effects. All keys must be in one slot: give them the same `{hash tag}`.
+   * effects. The keys can be in any shards. A transaction is faster if they all have the same `{hash tag}`.
    *
    * @returns The result of the last run of `body`.
    * @throws `Conflict` if every attempt until the timeout conflicts with another write.
-   * @throws `RangeError` if the keys are in different slots.
+   * @throws `RangeError` if the keys are in different slots, and the cluster is below format level 3.
    * @throws Any error that `body` throws. Nothing is written in that case.
    * @example
    * ```ts
@@ -269,7 +270,7 @@ export class Client<V = string> implements AsyncDisposable {
 
   /**
    * Runs any Redis command that the server supports and returns its reply. Bulk strings are decoded as UTF-8 unless
-   * `options.bytes` is true; the client's codec is not used.
+   * `options.bytes` is true; the client's codec is not used. The command's keys can be in any shards.
    *
    * A blocking command such as BLPOP gets a dedicated connection (at most 256 at a time), has no default timeout, and
    * is never retried.

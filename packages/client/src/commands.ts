@@ -1,5 +1,5 @@
 import { sendToAnyNode } from "./any-node.ts";
-import { type Key, textOf } from "./arguments.ts";
+import { type Key, slotOf, textOf } from "./arguments.ts";
 import { BlockingCommands } from "./blocking.ts";
 import { RespError, RespMap, RespPush, type RespValue } from "./protocol/index.ts";
 import type { CallOptions, Requests } from "./requests.ts";
@@ -15,6 +15,9 @@ interface Spec {
   readonly flags: ReadonlySet<string>;
   /** Position of the first key, where the command name is 0. It is 0 if there is no key or its position varies. */
   readonly firstKey: number;
+  /** Position of the last key. A negative one counts from the end. */
+  readonly lastKey: number;
+  readonly keyStep: number;
 }
 
 /**
@@ -65,10 +68,15 @@ export class CommandTable {
   async #send(name: string, args: Args, options: CallOptions): Promise<RespValue | (() => Promise<RespValue>)> {
     const spec = await this.#specOf(name, args);
     const reads = spec?.flags.has("readonly") ?? false;
-    const key = spec?.flags.has("pubsub") ? undefined : await this.#keyOf(spec, args, options);
+    const keys = spec === undefined || spec.flags.has("pubsub") ? [] : await this.#keysOf(spec, args, options);
+    const [key] = keys;
     if (key !== undefined && spec?.flags.has("blocking")) return () => this.#blocking.run(key, args, options);
     if (key !== undefined) {
-      return this.#requests.run({ key, args, writes: !reads }, (reply) => reply, options);
+      // A command such as ZUNIONSTORE has more keys than those at fixed positions.
+      const hasOtherKeys = spec !== undefined && spec.firstKey > 0 && spec.flags.has("movablekeys");
+      const slot = slotOf(key);
+      const spansSlots = hasOtherKeys || keys.some((other) => slotOf(other) !== slot);
+      return this.#requests.run({ key, args, writes: !reads, spansSlots }, (reply) => reply, options);
     }
     return sendToAnyNode(
       this.#requests,
@@ -86,17 +94,22 @@ export class CommandTable {
     return specs.get(`${name}|${textOf(args[1]).toUpperCase()}`) ?? specs.get(name);
   }
 
-  /** Returns the first key. For commands with movable keys, such as EVAL, it asks the server with COMMAND GETKEYS. */
-  async #keyOf(spec: Spec | undefined, args: Args, options: CallOptions): Promise<Key | undefined> {
-    if (spec === undefined) return undefined;
-    if (spec.firstKey > 0) return args[spec.firstKey];
-    if (!spec.flags.has("movablekeys")) return undefined;
+  /** Returns the keys at fixed positions. For a command without such keys, like EVAL, it asks with COMMAND GETKEYS. */
+  async #keysOf(
+    { firstKey, lastKey, keyStep, flags }: Spec,
+    args: Args,
+    options: CallOptions,
+  ): Promise<readonly Key[]> {
+    if (firstKey > 0) {
+      const last = lastKey < 0 ? args.length + lastKey : lastKey;
+      return args.filter((_, at) => at >= firstKey && at <= last && (at - firstKey) % keyStep === 0);
+    }
+    if (!flags.has("movablekeys")) return [];
     const request = { args: ["COMMAND", "GETKEYS", ...args], retrySafe: true, wholeCluster: false };
     try {
-      const keys = (await sendToAnyNode(this.#requests, request, options)) as readonly Uint8Array[];
-      return keys[0];
+      return (await sendToAnyNode(this.#requests, request, options)) as readonly Uint8Array[];
     } catch (error) {
-      if (error instanceof Error && /no key arguments/i.test(error.message)) return undefined;
+      if (error instanceof Error && /no key arguments/i.test(error.message)) return [];
       throw error;
     }
   }
@@ -106,10 +119,12 @@ export class CommandTable {
     const specs = new Map<string, Spec>();
     const take = (entries: readonly RespValue[]): void => {
       for (const entry of entries) {
-        const [name, , flags, firstKey, , , , , , subcommands] = entry as readonly RespValue[];
+        const [name, , flags, firstKey, lastKey, keyStep, , , , subcommands] = entry as readonly RespValue[];
         specs.set(textOf(name).toUpperCase(), {
           flags: new Set((flags as readonly RespValue[]).map(textOf)),
           firstKey: Number(firstKey),
+          lastKey: Number(lastKey),
+          keyStep: Number(keyStep),
         });
         if (Array.isArray(subcommands)) take(subcommands as readonly RespValue[]);
       }

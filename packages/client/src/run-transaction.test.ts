@@ -109,12 +109,48 @@ test("a transaction without reads is one write, retried with its sequence number
   ]);
 });
 
-test("keys in two slots are rejected before anything is sent, and errors of the body propagate", async () => {
+test("a transaction on two slots uses a forwarding connection, whether it reads or not", async () => {
   const [client, store] = await start();
+  await client.transaction((transaction) => {
+    transaction.put("a", "1");
+    transaction.put("b", "2");
+  });
+  expect(store.commands.slice(0, 2)).toEqual(["SHERD.FORWARD", expect.stringMatching(/^SHERD.OPEN a /)]);
+  const before = store.commands.length;
+  await client.transaction(async (transaction) => {
+    const [a, b] = [await transaction.get("a"), await transaction.get("b")];
+    transaction.put("c", `${a}${b}`);
+  });
+  expect(store.commands.slice(before, before + 5)).toEqual(["WATCH a", "GET a", "SHERD.FORWARD", "WATCH b", "GET b"]);
+  expect(store.values.get("c")).toBe("12");
+});
+
+test("a call on two slots that keeps failing does not hold up the calls on one", async () => {
+  const [client, store] = await start();
+  store.fault = (args) => (args.at(-1) === "EXEC" ? "-CLUSTERDOWN another shard has no leader\r\n" : undefined);
+  const stop = new AbortController();
+  const two = client.transaction(
+    (transaction) => {
+      transaction.put("a", "1");
+      transaction.put("b", "1");
+    },
+    { signal: stop.signal },
+  );
+  await expect.poll(() => store.commands.filter((command) => command.endsWith("EXEC")).length).toBeGreaterThan(1);
+  await client.put("a", "alone");
+  stop.abort();
+  await expect(two).rejects.toThrow(/aborted/);
+});
+
+test("keys in two slots are rejected if the server has no coordinator, and errors of the body propagate", async () => {
+  const [client, store] = await start();
+  store.fault = (args) =>
+    args.at(-1) === "EXEC" ? "-CROSSSLOT Keys in request don't hash to the same slot\r\n" : undefined;
   const two = client.transaction((transaction) => {
     transaction.put("a", "1");
     transaction.put("b", "1");
   });
+  await expect(two).rejects.toThrow(RangeError);
   await expect(two).rejects.toThrow(/hash tag/);
   await expect(client.transaction(() => Promise.reject(new Error("mine")))).rejects.toThrow("mine");
   expect(store.values.size).toBe(0);

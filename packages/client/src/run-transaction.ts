@@ -8,6 +8,8 @@ import { type Args, closed } from "./routing/index.ts";
 import { Transaction } from "./transaction.ts";
 
 const UNWATCH: Args = ["UNWATCH"];
+const ONE_SLOT =
+  "Below format level 3, the keys of a transaction must be in one slot. Upgrade the cluster, or give them the same {hash tag}, as in {user:7}:name and {user:7}:mail.";
 
 /** The call's options, with `timeoutMs` set to the remaining time. */
 type RemainingOptions = CallOptions & { readonly timeoutMs: number };
@@ -66,6 +68,8 @@ async function attempt<V, T>(
     if (transaction.interruption !== undefined) return { status: { interrupted: transaction.interruption } };
     if (error instanceof Unavailable && transaction.connection !== undefined)
       return { status: { interrupted: error.message } };
+    if (error instanceof Refused && error.reply.startsWith("CROSSSLOT"))
+      throw new RangeError(ONE_SLOT, { cause: error });
     throw error;
   } finally {
     deadline.end();
@@ -78,7 +82,9 @@ async function commit<V>(
   transaction: Transaction<V>,
   options: CallOptions,
 ): Promise<AttemptStatus> {
-  const { key, writes, reads } = transaction;
+  const { writes, reads, spansSlots } = transaction;
+  // The server looks for the session in the shard of the first queued command.
+  const key = writes[0]?.[1] ?? transaction.key;
   if (key === undefined) return "done";
   const connection = await transaction.connection;
   if (writes.length === 0 && reads < 2) {
@@ -93,6 +99,7 @@ async function commit<V>(
     key,
     args: [],
     writes: writes.length > 0,
+    spansSlots,
     transaction: writes.length > 0 ? writes : [["EXISTS", key]],
     watched: connection && { connection, fallback },
   };

@@ -4,14 +4,13 @@ import type { Codec } from "./codec.ts";
 import type { CommandResult, RespConnection } from "./connection.ts";
 import { ClientError } from "./errors.ts";
 import { keySlot, RespError } from "./protocol/index.ts";
-import type { Args, Router } from "./routing/index.ts";
+import { type Args, FORWARD, type Router } from "./routing/index.ts";
 
 /** Error replies that mean that the node does not currently lead the shard. */
 const NOT_LEADER_ERRORS = /^(MOVED|ASK|TRYAGAIN|CLUSTERDOWN|LOADING|INDETERMINATE|READONLY|MASTERDOWN)/;
 
 /**
- * One attempt of an optimistic transaction, as passed to the body of `Client.transaction`. All keys must be in one
- * slot, so give them the same `{hash tag}`. A method throws a `RangeError` for a key in another slot.
+ * One attempt of an optimistic transaction, as passed to the body of `Client.transaction`. It may use any keys.
  *
  * Writes are buffered, and reads do not see them. When the body returns, the writes are committed atomically, provided
  * that no key that was read has changed.
@@ -22,6 +21,7 @@ export class Transaction<V> {
   readonly #writes: Args[] = [];
   #key: Uint8Array | undefined;
   #slot = -1;
+  #spansSlots = false;
   #acquired: Promise<RespConnection> | undefined;
   #reads = 0;
   #interruption: string | undefined;
@@ -42,9 +42,12 @@ export class Transaction<V> {
   async getBytes(key: Key): Promise<Uint8Array | null> {
     // The body can keep running after the timeout. A connection that it acquired then would never be released.
     if (this.#ended) throw new TypeError("The transaction has ended, so it cannot read any more keys.");
-    const name = this.#checkSlot(key);
+    const name = this.#use(key);
     this.#reads += 1;
-    this.#acquired ??= this.#router.pool.acquire(this.#router.leaderOf(this.#slot));
+    if (this.#acquired === undefined) {
+      this.#acquired = this.#router.pool.acquire(this.#router.leaderOf(this.#slot));
+      if (this.#spansSlots) this.#forward();
+    }
     const connection = await this.#acquired;
     const [watched, value] = await sendAll(connection, ["WATCH", name], ["GET", name]);
     for (const result of [watched, value]) {
@@ -60,12 +63,12 @@ export class Transaction<V> {
 
   /** Buffers a SET, which replaces the key's value and TTL. */
   put(key: Key, value: V, ttl?: TtlOptions): void {
-    this.#writes.push(["SET", this.#checkSlot(key), this.#codec.encode(value), ...ttlArgs(ttl)]);
+    this.#writes.push(["SET", this.#use(key), this.#codec.encode(value), ...ttlArgs(ttl)]);
   }
 
   /** Buffers a DEL. */
   delete(key: Key): void {
-    this.#writes.push(["DEL", this.#checkSlot(key)]);
+    this.#writes.push(["DEL", this.#use(key)]);
   }
 
   /**
@@ -73,7 +76,7 @@ export class Transaction<V> {
    * writes still take effect, as in Redis.
    */
   increment(key: Key, by: number | bigint = 1): void {
-    this.#writes.push(["INCRBY", this.#checkSlot(key), String(by)]);
+    this.#writes.push(["INCRBY", this.#use(key), String(by)]);
   }
 
   /**
@@ -81,6 +84,11 @@ export class Transaction<V> {
    */
   get key(): Uint8Array | undefined {
     return this.#key;
+  }
+
+  /** Whether the keys are in more than one slot. */
+  get spansSlots(): boolean {
+    return this.#spansSlots;
   }
 
   get writes(): readonly Args[] {
@@ -108,18 +116,22 @@ export class Transaction<V> {
     void this.#acquired?.then((connection) => this.#router.pool.release(connection, clean));
   }
 
-  #checkSlot(key: Key): Uint8Array {
+  #use(key: Key): Uint8Array {
     const bytes = bytesOf(key);
     const slot = keySlot(bytes);
     if (this.#key === undefined) {
       this.#key = bytes;
       this.#slot = slot;
-    } else if (slot !== this.#slot) {
-      throw new RangeError(
-        "The keys of a transaction must be in one slot. Give them the same {hash tag}, as in {user:7}:name and {user:7}:mail.",
-      );
+    } else if (slot !== this.#slot && !this.#spansSlots) {
+      this.#spansSlots = true;
+      this.#forward();
     }
     return bytes;
+  }
+
+  /** Lets the connection take any keys. If the server cannot do that, it refuses the keys of the other slots. */
+  #forward(): void {
+    if (!this.#ended) void this.#acquired?.then((connection) => connection.send(FORWARD, () => {}));
   }
 }
 

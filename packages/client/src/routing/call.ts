@@ -16,6 +16,11 @@ export interface Request {
    * True if the command may write. It is then retried after an unknown outcome only with a session's sequence number.
    */
   readonly writes: boolean;
+  /**
+   * True if the keys may be in several slots. The routing key must then be the first one, because the server looks for
+   * the session in that key's shard.
+   */
+  readonly spansSlots?: boolean | undefined;
   /** For a transaction, the commands between MULTI and EXEC. `args` is then unused. */
   readonly transaction?: readonly Args[] | undefined;
   /** Set for a transaction that has watched keys. */
@@ -52,6 +57,7 @@ export class Call {
   readonly key: Key;
   readonly slot: number;
   readonly writes: boolean;
+  readonly spansSlots: boolean;
   readonly done: ResultHandler;
   args: Args;
   transaction: readonly Args[] | undefined;
@@ -83,10 +89,15 @@ export class Call {
   #seenAtMs = 0;
   #sentAtMs = 0;
 
-  constructor({ key, args, writes, transaction, watched }: Request, timeoutMs: number, done: ResultHandler) {
+  constructor(
+    { key, args, writes, spansSlots, transaction, watched }: Request,
+    timeoutMs: number,
+    done: ResultHandler,
+  ) {
     this.key = key;
     this.slot = slotOf(key);
     this.writes = writes;
+    this.spansSlots = spansSlots === true;
     this.done = done;
     this.args = args;
     this.transaction = transaction;

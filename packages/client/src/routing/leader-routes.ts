@@ -3,7 +3,8 @@ import type { ClientError } from "../errors.ts";
 import type { Nodes, SharedConnectionOptions } from "../nodes.ts";
 import { type Address, addressName } from "../slot-map.ts";
 
-const FORWARD = ["SHERD.FORWARD"];
+/** Makes a connection to a cluster port forward its commands, and take keys of any slots. */
+export const FORWARD: readonly string[] = ["SHERD.FORWARD"];
 
 /**
  * Chooses the connection on which to reach a shard's leader. The route is direct when possible. While the direct
@@ -16,6 +17,8 @@ export class LeaderRoutes {
   /** Names of the nodes whose last connection failed. */
   readonly #failed = new Set<string>();
   #forwarding: RespConnection | undefined;
+  /** The connections that `forwardingTo` has opened, by the name of their node. */
+  readonly #forwardingByNode = new Map<string, RespConnection>();
   /** Selects the forwarding node among the candidates. It advances when that node fails. */
   #forwarderIndex = 0;
   #closed = false;
@@ -30,6 +33,22 @@ export class LeaderRoutes {
     if (direct.open) this.#failed.delete(addressName(leader));
     else if (this.#failed.has(addressName(leader))) return this.viaOtherNode(leader) ?? direct;
     return direct;
+  }
+
+  /** Like `to`, but the connection always forwards, and so takes commands whose keys are in several slots. */
+  forwardingTo(leader: Address): RespConnection {
+    const route = this.to(leader);
+    if (this.isForwarding(route)) return route;
+    const name = addressName(leader);
+    const existing = this.#forwardingByNode.get(name);
+    if (existing?.usable) return existing;
+    const connection = this.open(leader, true, {
+      onClosed: () => {
+        if (this.#forwardingByNode.get(name) === connection) this.#forwardingByNode.delete(name);
+      },
+    });
+    this.#forwardingByNode.set(name, connection);
+    return connection;
   }
 
   /** Returns the direct connection to a node, even if it has been failing. */
@@ -90,6 +109,7 @@ export class LeaderRoutes {
   destroy(): void {
     this.#closed = true;
     this.#forwarding?.destroy();
+    for (const connection of this.#forwardingByNode.values()) connection.destroy();
   }
 
   #forwardingClosed(connection: RespConnection, reason: ClientError): void {

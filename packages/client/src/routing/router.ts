@@ -10,6 +10,8 @@ import { Shard, type ShardRouter } from "./shard.ts";
 
 export const closed = (): ClientError => new ClientError("SHERD_CLIENT_CLOSED", "not-done", "The client was closed.");
 
+const spanningName = (name: string): string => `${name} spanning`;
+
 /**
  * Routes each call to its shard, follows changes of the slot map, and enforces deadlines and the limit on pending
  * calls.
@@ -83,7 +85,7 @@ export class Router implements ShardRouter {
     this.#order += 1;
     call.order = this.#order;
     this.#deadlineTimer ??= setTimeout(() => this.#checkDeadlines(), DEADLINE_CHECK_INTERVAL_MS);
-    this.#shardOf(call.slot).submit(call);
+    this.#ownerOf(call).submit(call);
   }
 
   leaderOf(slot: number): Address {
@@ -132,7 +134,7 @@ export class Router implements ShardRouter {
   }
 
   requeue(call: Call): void {
-    this.#shardOf(call.slot).retryLater(call);
+    this.#ownerOf(call).retryLater(call);
   }
 
   refresh(): void {
@@ -152,11 +154,23 @@ export class Router implements ShardRouter {
     for (const { resolve } of ready) resolve();
   }
 
+  /**
+   * Calls that span slots have a queue, a session and a connection of their own. They take longer and depend on other
+   * shards, and must not hold up the calls that need only this one.
+   */
+  #ownerOf({ slot, spansSlots }: Call): Shard {
+    const shard = this.#shardOf(slot);
+    if (!spansSlots) return shard;
+    const spanning = this.#shards.get(spanningName(shard.name)) ?? new Shard(this, shard.name, shard.leader, true);
+    this.#shards.set(spanningName(shard.name), spanning);
+    return spanning;
+  }
+
   #shardOf(slot: number): Shard {
     const known = this.#shardOfSlot[slot];
     if (known !== undefined) return known;
     // The slot map has no owner for this slot. Send the call to any node, which replies with a redirection or an error.
-    const unowned = new Shard(this, { from: slot, to: slot, leader: this.nodes.all[0] as Address, replicas: [] });
+    const unowned = new Shard(this, `${slot}-${slot}`, this.nodes.all[0] as Address);
     this.#shardOfSlot[slot] = unowned;
     this.#shards.set(unowned.name, unowned);
     return unowned;
@@ -168,16 +182,23 @@ export class Router implements ShardRouter {
     this.#shardOfSlot = new Array(SLOT_COUNT);
     for (const range of ranges) {
       const name = `${range.from}-${range.to}`;
-      const shard = before.get(name) ?? new Shard(this, range);
+      const shard = before.get(name) ?? new Shard(this, name, range.leader);
       before.delete(name);
       this.#shards.set(name, shard);
+      const spanning = before.get(spanningName(name));
+      before.delete(spanningName(name));
+      if (spanning !== undefined) this.#shards.set(spanningName(name), spanning);
       this.#shardOfSlot.fill(shard, range.from, range.to + 1);
     }
     for (const shard of before.values()) {
       this.#former.push(shard);
       for (const call of shard.takeQueued()) this.requeue(call);
     }
-    for (const { from, leader } of ranges) this.#shardOf(from).setLeader(leader);
+    for (const { from, leader } of ranges) {
+      const shard = this.#shardOf(from);
+      shard.setLeader(leader);
+      this.#shards.get(spanningName(shard.name))?.setLeader(leader);
+    }
   }
 
   /**

@@ -3,7 +3,7 @@ import type { CommandResult, RespConnection } from "../connection.ts";
 import { ClientError, type Outcome } from "../errors.ts";
 import { REDIRECTS_MAX, RETRY_DELAY_MS_MAX, RETRY_DELAY_MS_MIN, SHARD_INFLIGHT_MAX, SLOW_CALL_MS } from "../limits.ts";
 import { encodeCommand, RespError } from "../protocol/index.ts";
-import { type Address, parseAddress, type SlotRange } from "../slot-map.ts";
+import { type Address, parseAddress } from "../slot-map.ts";
 import type { Args, Call, CallOwner } from "./call.ts";
 import { CallQueue } from "./call-queue.ts";
 import type { LeaderRoutes } from "./leader-routes.ts";
@@ -49,6 +49,7 @@ const groupResult = (results: readonly CommandResult[]): CommandResult =>
  */
 export class Shard implements CallOwner {
   readonly name: string;
+  readonly #spansSlots: boolean;
   readonly #router: ShardRouter;
   readonly #sessions: SessionTracker;
   readonly #queue = new CallQueue();
@@ -62,9 +63,11 @@ export class Shard implements CallOwner {
   /** The current backoff. It is 0 while the shard is healthy. */
   #delayMs = 0;
 
-  constructor(router: ShardRouter, { from, to, leader }: SlotRange) {
+  /** With `spansSlots`, this object handles the shard's calls whose keys are in several slots. */
+  constructor(router: ShardRouter, name: string, leader: Address, spansSlots = false) {
     this.#router = router;
-    this.name = `${from}-${to}`;
+    this.name = name;
+    this.#spansSlots = spansSlots;
     this.#leader = leader;
     this.#sessions = new SessionTracker({
       send: (call) => {
@@ -117,7 +120,7 @@ export class Shard implements CallOwner {
   setLeader(leader: Address, refused?: Call): void {
     this.#leader = leader;
     if (this.#connection === undefined) return;
-    const route = this.#router.routes.to(leader);
+    const route = this.#route();
     if (route === this.#connection) {
       if (refused !== undefined) this.#send(refused);
       return;
@@ -210,10 +213,15 @@ export class Shard implements CallOwner {
     }
     let connection = this.#connection;
     if (connection === undefined || !connection.usable) {
-      connection = this.#router.routes.to(this.#leader);
+      connection = this.#route();
       this.#connection = connection;
     }
     this.#sendOn(call, connection, false);
+  }
+
+  #route(): RespConnection {
+    const { routes } = this.#router;
+    return this.#spansSlots ? routes.forwardingTo(this.#leader) : routes.to(this.#leader);
   }
 
   #sendOn(call: Call, connection: RespConnection, asking: boolean): void {
