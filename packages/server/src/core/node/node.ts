@@ -13,7 +13,7 @@ import type { AdmissionControl } from "../execution/admission/index.ts";
 import { errorReply, type Reply, SLOT_NOT_SERVED } from "../execution/commands/index.ts";
 import { NO_SCRIPT } from "../execution/scripting/index.ts";
 import type { RaftCore } from "../raft/index.ts";
-import { type ClusterMap, type ClusterSettings, coordinatorOf } from "../replication/cluster/index.ts";
+import { type ClusterMap, type ClusterSettings, coordinatorOf, shardInfoOf } from "../replication/cluster/index.ts";
 import type { LeaderHint } from "../replication/leadership/index.ts";
 import type { Published } from "../replication/messages/index.ts";
 import type { Replica, Request } from "../replication/replica/index.ts";
@@ -117,16 +117,17 @@ export class Node implements NodeApi {
   }
 
   queryProgress(group: GroupId, complete: (progress: ReplicationProgress | undefined) => void): void {
-    const slot = this.map.shards.find((shard) => shard.group === group)?.slots[0]?.from;
-    if (slot === undefined) return complete(undefined);
-    this.execute({
+    const shard = shardInfoOf(this.map, group);
+    if (shard === undefined) return complete(undefined);
+    const request: Request = {
       spec: this.components.progressCommand,
       args: [],
-      slot: slot as Slot,
+      slot: (shard.slots[0]?.from ?? 0) as Slot,
       redirect: false,
       stale: false,
       complete: (reply) => complete(decodeProgress(reply)),
-    });
+    };
+    this.components.requests.route(group, request, request.args);
   }
 
   // --- Pub/sub

@@ -7,6 +7,7 @@ import {
   estimatedCostOf,
   type FutureLengths,
   growthOf,
+  slotFor,
   type TransactionBody,
   workAtMost,
 } from "../execution/commands/index.ts";
@@ -93,7 +94,8 @@ export class WriteCosts implements FutureLengths {
   }
 
   longest(slot: Slot, key: Uint8Array): number {
-    const group = this.#dependencies.shardOf(slot);
+    // The keys of a request for the coordinator are in several shards.
+    const group = this.#dependencies.shardOf(slotFor(slot, key));
     const replica = group === undefined ? undefined : this.#dependencies.replicaOf(group);
     const known = replica?.stateMachine.keyspace.lengthOf(slot, key) ?? 0;
     return this.#grown.size === 0 ? known : Math.max(known, this.#grownLately(latin1(key)));

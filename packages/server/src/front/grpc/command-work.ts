@@ -13,9 +13,15 @@ import {
   wrongArity,
 } from "../../core/execution/commands/index.ts";
 import type { CommandOrigin } from "../../core/execution/state-machine/index.ts";
-import type { NodeApi, Request } from "../../core/node/index.ts";
-import { Dispatcher, USE_HANDLER, withAclRules } from "../../core/service/dispatch/index.ts";
-import { executeOrCoordinate } from "../../core/service/keyspace/index.ts";
+import type { NodeApi } from "../../core/node/index.ts";
+import {
+  Coordinated,
+  Dispatcher,
+  type RoutedRequest,
+  scriptIdOf,
+  USE_HANDLER,
+  withAclRules,
+} from "../../core/service/dispatch/index.ts";
 import type { Work } from "./call.ts";
 
 /** A command, as a gRPC call requests it. */
@@ -31,7 +37,7 @@ export interface Command {
 
 /** gRPC clients are never redirected, read only from leaders, and use database 0. */
 export const GRPC_CLIENT = { redirect: false, stale: false, database: 0 } as const;
-const NOT_ONCE = err("the command writes to several shards, and `once` supports only writes to one shard");
+const NOT_ONCE = err("`once` supports only commands with keys, and below format level 3 only writes to one shard");
 
 /** Routes the commands of gRPC calls with the dispatcher, and wraps each as `Work` that a call can retry. */
 export class CommandWork {
@@ -52,9 +58,14 @@ export class CommandWork {
     const refusal = check?.(args) ?? this.#sizeRefusalOf(spec, args);
     if (refusal !== undefined) return refusal;
     if (spec.opcode === 0) return arityFits(spec, args.length) ? this.#withHandler(command) : wrongArity(spec.name);
-    const shardOf = this.#dispatcher.shardLookupFor(GRPC_CLIENT);
-    const route = this.#dispatcher.route(spec, args, GRPC_CLIENT.database, shardOf, false);
-    if (typeof route === "number") return this.#onShard(command, route, client, user);
+    const dispatcher = this.#dispatcher;
+    let route = dispatcher.route(spec, args, GRPC_CLIENT, false);
+    // A command in a session is never split.
+    if (route === USE_HANDLER && command.originIn !== undefined && spec.flags.includes("write")) {
+      if (!dispatcher.mayCoordinate(GRPC_CLIENT)) return NOT_ONCE;
+      route = dispatcher.routeUnsplit(spec, args, GRPC_CLIENT.database, GRPC_CLIENT);
+    }
+    if (typeof route === "number" || route instanceof Coordinated) return this.#unsplit(command, route, client, user);
     return route === USE_HANDLER ? this.#withHandler(command) : route;
   }
 
@@ -63,7 +74,15 @@ export class CommandWork {
     return sizeRefusalOf(args, this.#node.requestLimits) ?? largeCommandRefusalOf(spec, args);
   }
 
-  #onShard({ spec, args, originIn }: Command, slot: Slot, client: string, user: () => User | undefined): Work | Reply {
+  #unsplit(
+    { spec, args, originIn }: Command,
+    route: Slot | Coordinated,
+    client: string,
+    user: () => User | undefined,
+  ): Work | Reply {
+    const isCoordinated = route instanceof Coordinated;
+    const slot = isCoordinated ? route.slot : route;
+    const script = scriptIdOf(spec, args);
     const isWrite = spec.flags.includes("write");
     let origin: CommandOrigin | undefined;
     if (isWrite && originIn !== undefined) {
@@ -74,9 +93,18 @@ export class CommandWork {
     }
     const run: Work["run"] = (complete) => {
       const sent = withAclRules(user(), spec, args) ?? { spec, args };
-      const request: Request = { ...sent, slot, origin, redirect: false, stale: false, complete };
+      const request: RoutedRequest = {
+        ...sent,
+        slot,
+        isCoordinated,
+        script,
+        origin,
+        redirect: false,
+        stale: false,
+        complete,
+      };
       if (isWrite) this.#dispatcher.executeWhenAdmitted(request, client);
-      else executeOrCoordinate(this.#node, request);
+      else this.#dispatcher.execute(request);
     };
     return { bytes: bytesOf(args), isWrite, isInSession: origin !== undefined, run };
   }

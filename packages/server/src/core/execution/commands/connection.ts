@@ -64,9 +64,18 @@ export const connectionCommands: readonly CommandSpec[] = defineCommands("connec
   {
     name: "sherd.forward",
     syntax: "SHERD.FORWARD",
-    summary: "Makes the cluster port forward this connection's commands instead of replying with MOVED.",
+    summary:
+      "Makes the cluster port treat this connection like the RESP port, which forwards commands and takes any keys.",
     since: "",
     arity: 1,
+    flags: ["noscript", "loading", "stale", "fast"],
+  },
+  {
+    name: "sherd.option",
+    syntax: "SHERD.OPTION <ATOMIC-MULTI-KEY-COMMANDS | ORDERED-PIPELINES> [YES | NO | DEFAULT]",
+    summary: "Overrides a setting of the cluster for this connection. Without a value, it returns the one in effect.",
+    since: "",
+    arity: -2,
     flags: ["noscript", "loading", "stale", "fast"],
   },
   {

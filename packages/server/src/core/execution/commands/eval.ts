@@ -80,7 +80,7 @@ export const evalCommands: readonly CommandSpec[] = defineCommands("scripting", 
   {
     name: "eval",
     syntax: "EVAL script numkeys [key ...] [argument ...]",
-    summary: "Runs a Lua script atomically. The script may use any key of the shard that holds its declared keys.",
+    summary: "Runs a Lua script atomically. The script may use any keys, declared or not.",
     since: "2.6.0",
     complexity: "Depends on the script",
     opcode: 204,

@@ -225,7 +225,7 @@ export const genericCommands: readonly CommandSpec[] = defineCommands("generic",
   {
     name: "rename",
     syntax: "RENAME key newkey",
-    summary: "Renames a key within its shard. An existing key with the new name is overwritten.",
+    summary: "Renames a key. An existing key with the new name is overwritten.",
     since: "1.0.0",
     complexity: "O(1)",
     opcode: 76,

@@ -104,4 +104,11 @@ export {
   type ShardOf,
   validateCommand,
 } from "./validate.ts";
+export {
+  checkFlushMode,
+  databasesToSwap,
+  selectedDatabase,
+  wholeKeyspace,
+  wholeKeyspaceCommandOf,
+} from "./whole-keyspace.ts";
 export { estimatedCostOf, type FutureLengths } from "./write-estimate.ts";

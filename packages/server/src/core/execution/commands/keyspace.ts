@@ -56,7 +56,7 @@ export const keyspaceCommands: readonly CommandSpec[] = [
     {
       name: "flushall",
       syntax: "FLUSHALL [ASYNC | SYNC]",
-      summary: "Deletes all keys in all databases. This is atomic in each shard, but not across shards.",
+      summary: "Deletes all keys in all databases.",
       since: "1.0.0",
       arity: -1,
       flags: ["write"],
@@ -67,7 +67,7 @@ export const keyspaceCommands: readonly CommandSpec[] = [
     {
       name: "flushdb",
       syntax: "FLUSHDB [ASYNC | SYNC]",
-      summary: "Deletes all keys in the selected database. This is atomic in each shard, but not across shards.",
+      summary: "Deletes all keys in the selected database.",
       since: "1.0.0",
       arity: -1,
       flags: ["write"],
@@ -78,7 +78,7 @@ export const keyspaceCommands: readonly CommandSpec[] = [
     {
       name: "swapdb",
       syntax: "SWAPDB database1 database2",
-      summary: "Swaps the keys of two databases. This is atomic in each shard, but not across shards.",
+      summary: "Swaps the keys of two databases.",
       since: "4.0.0",
       arity: 3,
       flags: ["write", "fast"],

@@ -33,6 +33,7 @@ import { stringManyCommands } from "./string-many.ts";
 import { stringRangeCommands } from "./string-range.ts";
 import { type TransactionCommands, transactionCommands } from "./transaction.ts";
 import type { CommandSpec } from "./types.ts";
+import { wholeKeyspace } from "./whole-keyspace.ts";
 
 /** Every command that clients can send, sorted by name. */
 export const allCommands: readonly CommandSpec[] = [
@@ -80,7 +81,7 @@ const byOpcode: readonly (CommandSpec | undefined)[] = indexByOpcode();
 function indexByOpcode(): (CommandSpec | undefined)[] {
   const index: (CommandSpec | undefined)[] = [];
   const subcommands = allCommands.flatMap((spec) => spec.subcommands ?? []);
-  const internal = [transactions, scripts, restrictedScripts, streamInternals].flatMap((specs) =>
+  const internal = [transactions, scripts, restrictedScripts, streamInternals, wholeKeyspace].flatMap((specs) =>
     Object.values<CommandSpec>(specs),
   );
   for (const spec of [...allCommands, ...subcommands, ...internal]) {

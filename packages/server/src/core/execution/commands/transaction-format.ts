@@ -77,10 +77,13 @@ export class TransactionEncoder {
     return true;
   }
 
-  /** Returns the argument of the internal EXEC command. */
-  finish(watched: readonly Watched[], watchedUntilMs = 0): Uint8Array {
+  /**
+   * Returns the argument of the internal EXEC command. Unless `namesDatabases` is set, commands that all use one
+   * database run in that of the EXEC command.
+   */
+  finish(watched: readonly Watched[], watchedUntilMs = 0, namesDatabases = false): Uint8Array {
     const databases = [...watched.map(({ database = 0 }) => database), ...this.#databases];
-    const isMixed = databases.some((database) => database !== databases[0]);
+    const isMixed = namesDatabases || databases.some((database) => database !== databases[0]);
     const watchedBytes = watched.reduce((sum, { key }) => sum + key.length + WATCHED_HEADER_BYTES, 0);
     // The buffer never has to grow, and is not copied again.
     const out = new ByteWriter(FIXED_BYTES + watchedBytes + this.bytes + databases.length);

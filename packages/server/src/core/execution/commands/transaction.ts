@@ -26,6 +26,7 @@ import {
 } from "./types.ts";
 import { arityFits } from "./validate.ts";
 import { isUnchanged, watch } from "./watch.ts";
+import { selectedDatabase } from "./whole-keyspace.ts";
 
 /**
  * The internal commands that implement EXEC and WATCH on a shard. A whole transaction is encoded as one command, so it
@@ -155,6 +156,8 @@ function run(context: CommandContext, slot: Slot, transaction: Transaction): Rep
   }
   const { rows, items, left } = progress;
   const objectsMax = replyObjectsMax(context.replyBytesMax);
+  // Where a command can swap databases, each later one has to look up its database again.
+  const ownDatabase = context.databases === undefined ? undefined : selectedDatabase(context, slot);
   for (progress.next ??= left.next(); progress.next.done !== true; progress.next = left.next()) {
     if (slices?.stop(rows.workLeft) === true) {
       slices.progress = progress;
@@ -163,7 +166,8 @@ function run(context: CommandContext, slot: Slot, transaction: Transaction): Rep
     const { spec, args, database } = progress.next.value;
     assert(spec.run !== undefined, "every queued command has a handler");
     if (!rows.charge(fixedWorkOf(args, context.level))) return NOT_RESIDENT;
-    const reply = spec.run(rows, database === undefined ? slot : context.slotIn(database, slot), args);
+    const named = database ?? ownDatabase;
+    const reply = spec.run(rows, named === undefined ? slot : rows.slotIn(named, slot), args);
     // The command has exceeded the work limit, possibly through its writes.
     if (!rows.charge(0)) return NOT_RESIDENT;
     if (reply === NOT_RESIDENT) progress.isComplete = false;

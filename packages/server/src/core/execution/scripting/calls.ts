@@ -2,7 +2,6 @@ import {
   assert,
   BumpAllocator,
   CHANNEL_BYTES_MAX,
-  DATABASES,
   databaseOf,
   inDatabase,
   LEVEL_3,
@@ -34,13 +33,14 @@ import {
   type Reply,
   type ScriptCalls,
   type ShardOf,
+  selectedDatabase,
   shardCommandOf,
   validateCommand,
   ZERO,
 } from "../commands/index.ts";
 import { ReplyWriter } from "../resp/index.ts";
 import type { LuaInstance } from "./instance.ts";
-import { KEYSPACE_COMMANDS, runKeyspaceCommand } from "./keyspace-commands.ts";
+import { keyspaceCommandOf, runKeyspaceCommand } from "./keyspace-commands.ts";
 import {
   CALL_WORK_BYTES,
   INSTRUCTION_WORK_BYTES,
@@ -180,16 +180,20 @@ export class Calls implements Commands {
     if (readOnly && (isWrite(spec) || isPublish(spec))) return NO_WRITES;
     const reply =
       spec.opcode === 0 ? this.#executeWithoutOpcode(spec, args) : this.#executeOnShard(spec, name as Uint8Array, args);
-    if (reply !== NOT_FROM_SCRIPT && reply !== NOT_LOCAL) trace?.called(this.#selectedDatabase(), given);
+    if (reply !== NOT_FROM_SCRIPT && reply !== NOT_LOCAL) trace?.called(selectedDatabase(context, this.#slot), given);
     return reply;
   }
 
-  /** The number by which clients know the selected database. After SWAPDB it differs from the number in the slot. */
-  #selectedDatabase(): number {
-    for (let database = 0; ; database += 1) {
-      assert(database < DATABASES, "every stored database has a number for clients");
-      if (this.#run.context.slotIn(database, this.#slot) === this.#slot) return database;
-    }
+  #executeOnKeyspace(spec: CommandSpec, args: readonly Uint8Array[]): Reply {
+    const { context, isRead, readOnly, shardOf } = this.#run;
+    if (readOnly && isWrite(spec)) return NO_WRITES;
+    const needsCoordinator = isWrite(spec) ? context.databases === undefined : isRead || hasOtherShards(shardOf);
+    if (needsCoordinator) this.#referToCoordinator(undefined);
+    const database = selectedDatabase(context, this.#slot);
+    const reply = runKeyspaceCommand(spec, context, this.#slot, args, isRead);
+    // After SWAPDB, the selected database has other rows.
+    this.#slot = context.slotIn(database, this.#slot);
+    return reply === NOT_RESIDENT ? this.#miss() : reply;
   }
 
   #executeOnShard(spec: CommandSpec, name: Uint8Array, args: readonly Uint8Array[]): Reply {
@@ -227,11 +231,11 @@ export class Calls implements Commands {
    * Runs the few commands without an opcode that are meaningful in a script. Their replies depend on the log entry and
    * the shard, never on the node.
    */
-  #executeWithoutOpcode({ name }: CommandSpec, args: readonly Uint8Array[]): Reply {
-    const { context, isRead, shardOf } = this.#run;
-    if (KEYSPACE_COMMANDS.has(name) && (isRead || hasOtherShards(shardOf))) this.#referToCoordinator(undefined);
-    const keyspaceReply = runKeyspaceCommand(name, context, this.#slot, args, isRead);
-    if (keyspaceReply !== undefined) return keyspaceReply === NOT_RESIDENT ? this.#miss() : keyspaceReply;
+  #executeWithoutOpcode(spec: CommandSpec, args: readonly Uint8Array[]): Reply {
+    const { context } = this.#run;
+    const { name } = spec;
+    const whole = keyspaceCommandOf(spec, context);
+    if (whole !== undefined) return this.#executeOnKeyspace(whole, args);
     const [first, second] = args;
     switch (name) {
       case "ping":

@@ -29,13 +29,6 @@ export const LUA_OF_LEVEL_3: LuaBuild = { file: "lua.wasm", instructionsMax: 1_0
 export const INSTRUCTION_WORK_BYTES = 4;
 /** The cost charged for one `redis.call`, in addition to the cost of the called command. */
 export const CALL_WORK_BYTES = 1_024;
-/**
- * KEYS, SCAN and RANDOMKEY work in a script only if the database has at most this many keys in the script's shard. They
- * read all keys, and no entries are applied in the meantime.
- */
-export const SCRIPT_KEYS_MAX = 100_000;
-/** The cost that these commands are charged per key, in addition to pattern matching. */
-export const SCRIPT_KEY_WORK_BYTES = 256;
 
 /** The maximum number of scripts stored by EVAL alone. Above it, the least recently used one is evicted. */
 export const EVICTABLE_SCRIPTS_MAX = 500;

@@ -11,7 +11,7 @@ import {
 } from "../../base/index.ts";
 import { type ErrorReply, err, errorReply, levelOf, movedReply, type Reply } from "../../execution/commands/index.ts";
 import { FETCH, isFromCoordinator } from "../../execution/state-machine/index.ts";
-import { membersOf } from "../cluster/index.ts";
+import { coordinatorOf, membersOf } from "../cluster/index.ts";
 import type { Replica, Request, Rerouted } from "../replica/index.ts";
 import type { ArrivalClock } from "./arrival-clock.ts";
 import type { RoutingDependencies } from "./dependencies.ts";
@@ -220,12 +220,19 @@ export class Router {
 
   #kindOf(group: GroupId, request: Request): Kind {
     if (request.returnToSender !== undefined) return "forwarded";
-    if (!request.spec.flags.includes("write")) return request.stale ? "staleRead" : "unordered";
+    if (!request.spec.flags.includes("write"))
+      return request.stale && this.#ownsKeys(group) ? "staleRead" : "unordered";
     // A client that follows redirections, or has its own session, keeps the order itself where it matters.
-    if (request.redirect || request.origin !== undefined || isFromCoordinator(request.spec.opcode)) return "unordered";
+    const isRedirected = request.redirect && this.#ownsKeys(group);
+    if (isRedirected || request.origin !== undefined || isFromCoordinator(request.spec.opcode)) return "unordered";
     if (!this.#out.busy(group)) return "write";
     mark("router: write stays in the session");
     return "nextWrite";
+  }
+
+  /** Clients cannot be redirected to the coordinator, and its followers have nothing to read. */
+  #ownsKeys(group: GroupId): boolean {
+    return group !== coordinatorOf(this.#dependencies.map.current);
   }
 
   #submit(replica: Replica, request: Request, args: readonly Uint8Array[], arrivedMs: number): boolean {
@@ -263,7 +270,7 @@ export class Router {
     const { hints, map, self } = this.#dependencies;
     const node = hints.reachableLeader(group);
     if (node === undefined || node === self) return false;
-    if (request.redirect) {
+    if (request.redirect && this.#ownsKeys(group)) {
       request.complete(movedReply(request.slot, map.current.nodes.get(node)?.addresses));
       return true;
     }

@@ -1,3 +1,4 @@
+import { LEVEL_NEWEST } from "../../base/index.ts";
 import type { User } from "../../execution/acl/index.ts";
 import type { ScheduledWork } from "../../execution/admission/index.ts";
 import {
@@ -9,15 +10,15 @@ import {
   isWrite,
   once,
   type Reply,
-  type ShardOf,
   SLOT_NOT_SERVED,
   shardCommandOf,
+  validateCommand,
   wrongArity,
 } from "../../execution/commands/index.ts";
 import { Parsed, type RequestParser } from "../../execution/resp/index.ts";
 import type { CommandOrigin } from "../../execution/state-machine/index.ts";
 import type { NodeApi } from "../../node/index.ts";
-import { type Dispatcher, scriptIdOf, USE_HANDLER, withAclRules } from "../dispatch/index.ts";
+import { Coordinated, type Dispatcher, scriptIdOf, USE_HANDLER, withAclRules } from "../dispatch/index.ts";
 import type { LocalCommands } from "./handlers/index.ts";
 import { LargeCommands } from "./large-commands.ts";
 import {
@@ -78,7 +79,6 @@ export class CommandIntake {
   readonly #replies: ReplyQueue;
   readonly #sender: RequestSender;
   readonly #large: LargeCommands;
-  readonly #shardOf: ShardOf | undefined;
   /** The oldest command that has not started. */
   #held: InFlightRequest | HeldLocal | undefined;
   /** The user for whom the held command was checked. A change of ACL rules replaces the `User` object. */
@@ -105,7 +105,6 @@ export class CommandIntake {
     this.#replies = client.replies;
     this.#sender = sender;
     this.#large = new LargeCommands(client, shared);
-    this.#shardOf = shared.dispatcher.shardLookupFor(client);
   }
 
   /** True if a command was parsed and has not started. */
@@ -248,25 +247,26 @@ export class CommandIntake {
   /** Starts a command on keys. Returns false if the command must wait. */
   #route(spec: CommandSpec, args: readonly Uint8Array[], origin: CommandOrigin | undefined): boolean {
     const client = this.#client;
-    // A session belongs to one shard, so a command in a session is never split.
+    // A session stores one reply for the command, so a command in a session is never split.
     const route =
       origin === undefined
-        ? this.#dispatcher.route(spec, args, client.database, this.#shardOf, true)
-        : this.#dispatcher.routeToOneShard(spec, args, client.database, this.#shardOf);
-    if (typeof route !== "number") {
+        ? this.#dispatcher.route(spec, args, client, true)
+        : this.#dispatcher.routeUnsplit(spec, args, client.database, client);
+    if (typeof route !== "number" && !(route instanceof Coordinated)) {
       return route === USE_HANDLER ? this.#startLocal(spec, args, undefined) : this.#reject(spec, args, route);
     }
-    const group = this.#node.shardOf(route);
+    const slot = typeof route === "number" ? route : route.slot;
+    const group = typeof route === "number" ? this.#node.shardOf(route) : COORDINATOR;
     if (group === undefined) return this.#reject(spec, args, SLOT_NOT_SERVED);
     const arrivedUs = this.#shared.timer.arrivalUs();
     const script = withAclRules(client.user, spec, args);
     const request =
       script === undefined
-        ? new InFlightRequest(client, spec, args, route, group, isWrite(spec), arrivedUs)
-        : new RewrittenRequest(client, spec, script, route, group, arrivedUs, client.user);
+        ? new InFlightRequest(client, spec, args, slot, group, isWrite(spec), arrivedUs)
+        : new RewrittenRequest(client, spec, script, slot, group, arrivedUs, client.user);
     if (request.write) request.origin = origin;
     request.script = scriptIdOf(spec, args);
-    if (this.#dispatcher.scripts.skipsShard(request.script)) request.group = COORDINATOR;
+    if (group !== COORDINATOR && this.#dispatcher.scripts.skipsShard(request.script)) request.group = COORDINATOR;
     return this.#start(request);
   }
 
@@ -337,7 +337,7 @@ export class CommandIntake {
 
   /** Handles SHERD.OPEN and SHERD.CLOSE. A session is stored in a shard, so both are writes to that shard. */
   #changeSession(spec: CommandSpec, args: readonly Uint8Array[]): boolean {
-    const slot = this.#dispatcher.routeToOneShard(spec, args, 0, undefined);
+    const slot = validateCommand(spec, args, undefined, LEVEL_NEWEST, this.#node.requestLimits.keyBytesMax);
     if (typeof slot !== "number") return this.#reject(spec, args, slot);
     const group = this.#node.shardOf(slot);
     if (group === undefined) return this.#reject(spec, args, SLOT_NOT_SERVED);
@@ -392,6 +392,7 @@ export class CommandIntake {
       if (step.write) step.origin = origin;
       return this.#startHeld(step);
     }
+    if (step instanceof DeferredReply) return this.#await(step);
     if (step !== undefined) {
       this.#shared.timer.countLocal(spec, step);
       return this.#reply(step);

@@ -1,7 +1,9 @@
 import type { ScheduledWork } from "../../execution/admission/index.ts";
 import { NO_CHAIN } from "../../execution/state-machine/index.ts";
 import type { NodeApi } from "../../node/index.ts";
+import { clusterSettingsOf } from "../../replication/cluster/index.ts";
 import { type Dispatcher, NO_SCRIPT } from "../dispatch/index.ts";
+import { recordCoordinatedWrite } from "../keyspace/index.ts";
 import { requestRefusalOf } from "./refusals/index.ts";
 import { COORDINATOR, type InFlightRequest, RefusedRequests, type ShardOrder } from "./requests/index.ts";
 import type { Client, SharedState } from "./state/index.ts";
@@ -37,7 +39,8 @@ export class RequestSender {
   /** Sends the request and queues its reply. Returns false, and does neither, if the request must wait. */
   start(request: InFlightRequest): boolean {
     const client = this.#client;
-    if (this.#shared.pause.holds(request.write) || !this.#order.mayStart(request, false)) return false;
+    const isOrdered = client.orderedPipelines ?? clusterSettingsOf(this.#node.map).orderedPipelines;
+    if (this.#shared.pause.holds(request.write) || !this.#order.mayStart(request, isOrdered)) return false;
     if (request.write && !this.#dispatcher.admitWrite(request, client)) return false;
     // A client that numbers its writes sends those of many callers on one connection, and keeps their order itself.
     if (request.script !== NO_SCRIPT && request.origin === undefined) {
@@ -61,7 +64,7 @@ export class RequestSender {
 
   #send(request: InFlightRequest): void {
     if (request.group !== COORDINATOR) return this.#node.execute(request);
-    if (request.write) for (const group of this.#dispatcher.shardsUsedBy(request)) this.#order.wrote(group);
+    if (request.write) recordCoordinatedWrite(this.#client, this.#node, this.#dispatcher.shardsUsedBy(request));
     this.#node.coordinate(request);
   }
 

@@ -3,17 +3,17 @@ import { databaseOf, hashSlotOf, type Slot, utf8Bytes } from "../../base/index.t
 import { ADMISSION_LIMITS } from "../../execution/admission/index.ts";
 import { type CommandSpec, commandByName, type Reply } from "../../execution/commands/index.ts";
 import { FakeNode } from "../connection/testing/fake-node.ts";
-import { Dispatcher, USE_HANDLER } from "./dispatcher.ts";
+import { Coordinated, Dispatcher, USE_HANDLER } from "./dispatcher.ts";
 
 /** With two shards, `bar` is in the first, and `foo` (slot 12182) and `a` are in the second. */
-function setUp() {
-  const node = new FakeNode({ shards: 2, manual: true });
+function setUp(coordinator = false) {
+  const node = new FakeNode({ shards: 2, manual: true, coordinator });
   const dispatcher = new Dispatcher(
     node,
     () => 0,
     (count) => new Uint8Array(count),
   );
-  return { node, dispatcher, shardOf: dispatcher.shardLookupFor({ redirect: false }) };
+  return { node, dispatcher };
 }
 
 function parse(line: string): [CommandSpec, Uint8Array[]] {
@@ -21,7 +21,10 @@ function parse(line: string): [CommandSpec, Uint8Array[]] {
   return [commandByName(name as Uint8Array) as CommandSpec, args];
 }
 
-const kindOf = (route: Slot | string | Reply): string => {
+const RESP_PORT = { redirect: false, stale: false } as const;
+
+const kindOf = (route: Slot | Coordinated | string | Reply): string => {
+  if (route instanceof Coordinated) return "coordinator";
   if (typeof route === "number") return "shard";
   return typeof route === "object" && route.type === "error" ? route.kind : (route as string);
 };
@@ -35,16 +38,34 @@ test.each([
   ["RENAME foo bar", "CROSSSLOT", "CROSSSLOT", "CROSSSLOT"],
   ["BLPOP foo 1", USE_HANDLER, USE_HANDLER, "shard"],
 ])("%s is routed to %s", (line, forwarding, cluster, oneShard) => {
-  const { dispatcher, shardOf } = setUp();
+  const { dispatcher } = setUp();
   const [spec, args] = parse(line);
-  expect(kindOf(dispatcher.route(spec, args, 0, shardOf, true))).toBe(forwarding);
-  expect(kindOf(dispatcher.route(spec, args, 0, dispatcher.shardLookupFor({ redirect: true }), true))).toBe(cluster);
-  expect(kindOf(dispatcher.routeToOneShard(spec, args, 0, shardOf))).toBe(oneShard);
+  expect(kindOf(dispatcher.route(spec, args, RESP_PORT, true))).toBe(forwarding);
+  expect(kindOf(dispatcher.route(spec, args, { redirect: true, stale: false }, true))).toBe(cluster);
+  expect(kindOf(dispatcher.routeUnsplit(spec, args, 0, RESP_PORT))).toBe(oneShard);
+});
+
+test.each([
+  // command, RESP port, RESP port with atomic multi-key commands, inside a transaction or session
+  ["MGET foo bar", USE_HANDLER, USE_HANDLER, "coordinator"],
+  ["DEL foo bar", USE_HANDLER, "coordinator", "coordinator"],
+  ["DEL foo a", "shard", "shard", "shard"],
+  ["RENAME foo bar", "coordinator", "coordinator", "coordinator"],
+  ["BLPOP foo bar 1", USE_HANDLER, USE_HANDLER, "coordinator"],
+  ["XREAD STREAMS foo bar 0 0", "coordinator", "coordinator", "coordinator"],
+  [`SUNION foo bar ${"k".repeat(20_000)}`, "ERR", "ERR", "ERR"],
+])("with a coordinator, command %# has its routes", (line, divided, atomic, unsplit) => {
+  const { dispatcher } = setUp(true);
+  const [spec, args] = parse(line);
+  expect(kindOf(dispatcher.route(spec, args, RESP_PORT, true))).toBe(divided);
+  expect(kindOf(dispatcher.route(spec, args, { ...RESP_PORT, atomicMultiKeyCommands: true }, true))).toBe(atomic);
+  expect(kindOf(dispatcher.routeUnsplit(spec, args, 0, RESP_PORT))).toBe(unsplit);
+  expect(kindOf(dispatcher.route(spec, args, { redirect: true, stale: false }, true))).toBe("CROSSSLOT");
 });
 
 test("a blocking command of a client that may not block goes to its slot, in the client's database", () => {
-  const { dispatcher, shardOf } = setUp();
-  const slot = dispatcher.route(...parse("BLPOP foo 1"), 3, shardOf, false) as Slot;
+  const { dispatcher } = setUp();
+  const slot = dispatcher.route(...parse("BLPOP foo 1"), { ...RESP_PORT, database: 3 }, false) as Slot;
   expect([hashSlotOf(slot), databaseOf(slot)]).toEqual([12182, 3]);
 });
 

@@ -1,9 +1,10 @@
-import { type GroupId, inDatabase, LEVEL_NEWEST, type Slot, u32At } from "../../base/index.ts";
+import { type GroupId, groupId, inDatabase, LEVEL_NEWEST, type Slot, u32At } from "../../base/index.ts";
 import type { ScheduledWork } from "../../execution/admission/index.ts";
 import {
   type CommandSpec,
   isCrossSlotError,
   isDivisible,
+  isWrite,
   keysOf,
   type NodeHandlers,
   type Reply,
@@ -14,15 +15,43 @@ import {
 import { CHAIN_MAX, NO_CHAIN } from "../../execution/state-machine/index.ts";
 import type { NodeApi, Request } from "../../node/index.ts";
 import { coordinatorOf } from "../../replication/cluster/index.ts";
-import { executeOrCoordinate, type KeyspaceClient, keyspaceHandlers } from "../keyspace/index.ts";
+import {
+  executeOrCoordinate,
+  isAtomicFor,
+  type KeyScope,
+  type KeyspaceClient,
+  keyspaceHandlers,
+  mayCoordinate,
+} from "../keyspace/index.ts";
 import { scatterGatherHandlers } from "./scatter-gather.ts";
-import { ScriptRoutes } from "./script-routes.ts";
+import { NO_SCRIPT, ScriptRoutes } from "./script-routes.ts";
 
 /**
  * The result of `route` for a command that needs several requests, such as a multi-shard or blocking command. The
  * caller must run it with `Dispatcher.handlers`.
  */
 export const USE_HANDLER = "handler";
+
+/** The route of a command whose keys are in several shards. The caller must pass it to `NodeApi.coordinate`. */
+export class Coordinated {
+  /** The slot of the first key. */
+  readonly slot: Slot;
+
+  constructor(slot: Slot) {
+    this.slot = slot;
+  }
+}
+
+/** Puts all slots into one shard, as they are for the coordinator. */
+const ONE_SHARD: ShardOf = () => groupId(1);
+
+/** A request of a caller that keeps no order among its requests. */
+export interface RoutedRequest extends Request {
+  /** The route is `Coordinated`. */
+  readonly isCoordinated?: boolean;
+  /** The result of `scriptIdOf`. */
+  readonly script?: number;
+}
 
 /** A request that remembers its estimated cost, so that a write that has to wait is estimated only once. */
 export interface CostedRequest extends Request {
@@ -56,28 +85,60 @@ export class Dispatcher {
    * Returns the `shardOf` argument for a client's commands. It is undefined for a client that follows redirects,
    * because Redis Cluster requires the keys of a command to share one slot.
    */
-  shardLookupFor({ redirect }: { readonly redirect: boolean }): ShardOf | undefined {
+  shardLookupFor({ redirect }: KeyScope): ShardOf | undefined {
     return redirect ? undefined : this.#shardOf;
   }
 
+  /** Whether the client's commands may use the keys of several shards. */
+  mayCoordinate(client: KeyScope): boolean {
+    return mayCoordinate(client, this.#node);
+  }
+
   /**
-   * Validates a command that has an opcode, and returns the slot to send it to, `USE_HANDLER`, or an error reply.
-   * Unless `mayBlock` is set, a blocking command is sent to its shard once and replies immediately.
+   * Validates a command that has an opcode, and returns the slot to send it to, `Coordinated`, `USE_HANDLER`, or an
+   * error reply. Unless `mayBlock` is set, a blocking command is sent once and replies immediately.
    */
   route(
     spec: CommandSpec,
     args: readonly Uint8Array[],
-    database: number,
-    shardOf: ShardOf | undefined,
+    client: KeyspaceClient,
     mayBlock: boolean,
-  ): Slot | typeof USE_HANDLER | Reply {
-    const slot = this.routeToOneShard(spec, args, database, shardOf);
+  ): Slot | Coordinated | typeof USE_HANDLER | Reply {
+    const database = client.database ?? 0;
+    const slot = this.#slotOf(spec, args, database, this.shardLookupFor(client));
     if (typeof slot === "number") return mayBlock && spec.blocks?.(args) !== undefined ? USE_HANDLER : slot;
-    return shardOf !== undefined && isCrossSlotError(slot) && isDivisible(spec) ? USE_HANDLER : slot;
+    if (client.redirect || !isCrossSlotError(slot)) return slot;
+    // The handler of a read is atomic too if the client wants that, and it is faster than the coordinator.
+    if (isDivisible(spec) && !(isWrite(spec) && isAtomicFor(client, this.#node))) return USE_HANDLER;
+    const route = this.#coordinated(spec, args, database, client, slot);
+    return route instanceof Coordinated && mayBlock && spec.blocks?.(args) !== undefined ? USE_HANDLER : route;
   }
 
   /** Like `route`, for a command that must be a single request, because it is part of a transaction or a session. */
-  routeToOneShard(
+  routeUnsplit(
+    spec: CommandSpec,
+    args: readonly Uint8Array[],
+    database: number,
+    client: KeyScope,
+  ): Slot | Coordinated | Reply {
+    const slot = this.#slotOf(spec, args, database, this.shardLookupFor(client));
+    if (typeof slot === "number" || !isCrossSlotError(slot)) return slot;
+    return this.#coordinated(spec, args, database, client, slot);
+  }
+
+  #coordinated(
+    spec: CommandSpec,
+    args: readonly Uint8Array[],
+    database: number,
+    client: KeyScope,
+    crossSlotError: Reply,
+  ): Coordinated | Reply {
+    if (!this.mayCoordinate(client)) return crossSlotError;
+    const slot = this.#slotOf(spec, args, database, ONE_SHARD);
+    return typeof slot === "number" ? new Coordinated(slot) : slot;
+  }
+
+  #slotOf(
     spec: CommandSpec,
     args: readonly Uint8Array[],
     database: number,
@@ -93,7 +154,7 @@ export class Dispatcher {
     return map.shards.length > 1 && coordinatorOf(map) !== undefined;
   }
 
-  /** Returns the shards that the coordinator may use for a request. */
+  /** Returns the shards that the coordinator may use for a request, without its own. */
   shardsUsedBy({ spec, args }: Request): Iterable<GroupId> {
     for (const command of spec.commandsIn?.(args) ?? [{ spec }]) {
       if (mayUseAnyKey(command.spec)) return this.#node.map.shards.map(({ group }) => group);
@@ -125,20 +186,32 @@ export class Dispatcher {
     if (cost > 0) this.#node.admission.end(cost);
   }
 
+  /** Runs a request on its shard or on the coordinator. Unlike a connection, this keeps no order among requests. */
+  execute(request: RoutedRequest): void {
+    const { isCoordinated = false, script = NO_SCRIPT } = request;
+    const node = this.#node;
+    if (isCoordinated || this.scripts.skipsShard(script)) return node.coordinate(request);
+    if (script === NO_SCRIPT) return executeOrCoordinate(node, request);
+    executeOrCoordinate(node, request, (isRefused) => {
+      if (isRefused) this.scripts.refused(script);
+      else this.scripts.ranOnShard(script);
+    });
+  }
+
   /**
    * Executes a write as soon as admission control allows it, for callers that keep no queue of their own. Writes with
    * the same `client` count as one client for fair queuing.
    */
-  executeWhenAdmitted(write: Request, client: string): void {
+  executeWhenAdmitted(write: RoutedRequest, client: string): void {
     const complete = (reply: Reply): void => {
       this.release(request);
       write.complete(reply);
     };
-    const request: CostedRequest = { ...write, cost: 0, complete };
+    const request: CostedRequest & RoutedRequest = { ...write, cost: 0, complete };
     const waiter: ScheduledWork = {
       client,
       runTimeSlice: () => {
-        if (this.admitWrite(request, waiter)) executeOrCoordinate(this.#node, request);
+        if (this.admitWrite(request, waiter)) this.execute(request);
         return true;
       },
     };

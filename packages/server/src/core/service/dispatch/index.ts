@@ -1,6 +1,7 @@
 /**
  * dispatch: decides how a client's command is executed, for RESP and gRPC alike. The dispatcher validates the command,
- * finds its slot, splits it across shards if necessary, attaches ACL rules to scripts, and applies admission control.
+ * finds its slot, attaches ACL rules to scripts, and applies admission control. A command on the keys of several shards
+ * goes to the coordinator, or is split across the shards.
  *
  * Invariants
  * - A command that the dispatcher rejects has had no effect.
@@ -11,5 +12,5 @@
  * find a shard's leader (`routing` does).
  */
 export { type ShardCommand, withAclRules } from "./acl-rules.ts";
-export { type CostedRequest, Dispatcher, USE_HANDLER } from "./dispatcher.ts";
+export { Coordinated, type CostedRequest, Dispatcher, type RoutedRequest, USE_HANDLER } from "./dispatcher.ts";
 export { NO_SCRIPT, scriptIdOf } from "./script-routes.ts";

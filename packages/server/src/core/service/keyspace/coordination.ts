@@ -1,7 +1,11 @@
 import type { GroupId } from "../../base/index.ts";
 import type { NodeApi } from "../../node/index.ts";
 import { clusterSettingsOf, coordinatorOf } from "../../replication/cluster/index.ts";
-import type { KeyspaceClient } from "./shards.ts";
+import type { KeyScope, KeyspaceClient } from "./shards.ts";
+
+/** Whether the client's commands may use the keys of several shards. */
+export const mayCoordinate = ({ redirect }: KeyScope, { map }: Pick<NodeApi, "map">): boolean =>
+  !redirect && coordinatorOf(map) !== undefined;
 
 /** Whether the client's MGET, MSET, DEL, UNLINK, EXISTS and TOUCH are atomic across shards, or only in each shard. */
 export const isAtomicFor = ({ atomicMultiKeyCommands }: KeyspaceClient, { map }: Pick<NodeApi, "map">): boolean =>

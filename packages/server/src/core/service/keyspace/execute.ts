@@ -7,8 +7,13 @@ import type { NodeApi, Request } from "../../node/index.ts";
  *
  * The coordinator cannot run a log operation such as FLUSH, so the caller of one gets the refusal.
  */
-export function executeOrCoordinate(node: Pick<NodeApi, "execute" | "coordinate">, request: Request): void {
+export function executeOrCoordinate(
+  node: Pick<NodeApi, "execute" | "coordinate">,
+  request: Request,
+  onShardReply?: (isRefused: boolean) => void,
+): void {
   const complete = (reply: Reply): void => {
+    onShardReply?.(needsCoordinator(reply));
     if (needsCoordinator(reply) && request.spec.run !== undefined) node.coordinate(request);
     else request.complete(reply);
   };

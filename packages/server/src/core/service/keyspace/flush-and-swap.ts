@@ -1,29 +1,45 @@
-import { inAnySlots } from "../../base/index.ts";
+import { inAnySlots, inDatabase, slot as toSlot } from "../../base/index.ts";
 import {
   AsyncReply,
-  databaseNamed,
+  type CommandSpec,
+  checkFlushMode,
+  databasesToSwap,
   err,
-  NOT_AN_INTEGER,
   OK,
   type Reply,
-  SYNTAX_ERROR,
-  word,
+  wholeKeyspace,
 } from "../../execution/commands/index.ts";
 import { FLUSH, SWAP } from "../../execution/state-machine/index.ts";
 import type { NodeApi } from "../../node/index.ts";
+import { mayCoordinate, recordCoordinatedWrite } from "./coordination.ts";
 import { failureOf } from "./failure.ts";
 import type { ShardOperations } from "./shard-operations.ts";
 import { type KeyspaceClient, shardsOf, slotsFor } from "./shards.ts";
 
-/** Handles FLUSHALL if `isWhole` is true, and FLUSHDB otherwise. */
+/** Runs the command on the coordinator, which changes all shards atomically. */
+function coordinate(spec: CommandSpec, args: readonly Uint8Array[], client: KeyspaceClient, node: NodeApi): AsyncReply {
+  const later = new AsyncReply();
+  const slot = inDatabase(client.database ?? 0, toSlot(0));
+  recordCoordinatedWrite(
+    client,
+    node,
+    node.map.shards.map(({ group }) => group),
+  );
+  node.coordinate({ spec, args, slot, redirect: false, stale: false, complete: (reply) => later.complete(reply) });
+  return later;
+}
+
+/** Handles FLUSHALL if `isWhole` is true, and FLUSHDB otherwise. Without the coordinator, each shard flushes by itself. */
 export function flush(
-  [mode, ...rest]: readonly Uint8Array[],
+  args: readonly Uint8Array[],
   client: KeyspaceClient,
   node: NodeApi,
   operations: ShardOperations,
   isWhole: boolean,
 ): Reply | AsyncReply {
-  if (rest.length > 0 || (mode !== undefined && !["async", "sync"].includes(word(mode)))) return SYNTAX_ERROR;
+  const refusal = checkFlushMode(args);
+  if (refusal !== undefined) return refusal;
+  if (mayCoordinate(client, node)) return coordinate(wholeKeyspace[isWhole ? "flushall" : "flushdb"], [], client, node);
   const later = new AsyncReply();
   // A shard without a leader is flushed from here, whichever node becomes its leader: that node may already have
   // skipped it.
@@ -42,11 +58,6 @@ const NOT_ON_CLUSTER_PORT = err(
   "SWAPDB is not allowed in cluster mode: cluster clients may send it to one node or to every node. Send it to the RESP port of any node",
 );
 
-function oneOf(arg: Uint8Array | undefined, place: "first" | "second"): number | Reply {
-  const database = arg === undefined ? NOT_AN_INTEGER : databaseNamed(arg);
-  return database === NOT_AN_INTEGER ? err(`invalid ${place} DB index`) : database;
-}
-
 /** Handles SWAPDB. No row moves: each shard swaps two entries of its database mapping. */
 export function swap(
   args: readonly Uint8Array[],
@@ -55,12 +66,12 @@ export function swap(
   operations: ShardOperations,
 ): Reply | AsyncReply {
   if (client.redirect) return NOT_ON_CLUSTER_PORT;
-  const [one, other] = [oneOf(args[0], "first"), oneOf(args[1], "second")];
-  if (typeof one !== "number") return one;
-  if (typeof other !== "number") return other;
-  if (one === other) return OK;
+  const pair = databasesToSwap(args);
+  if ("type" in pair) return pair;
+  if (pair[0] === pair[1]) return OK;
+  if (mayCoordinate(client, node)) return coordinate(wholeKeyspace.swapdb, args, client, node);
   const later = new AsyncReply();
-  operations.send(client, SWAP, [Uint8Array.of(one, other)], shardsOf(slotsFor(client, node)), (replies) => {
+  operations.send(client, SWAP, [Uint8Array.from(pair)], shardsOf(slotsFor(client, node)), (replies) => {
     const advice = "Sending the command again would undo the swap on those shards.";
     later.complete(failureOf(SWAP, replies, "some shards have swapped their keys", advice) ?? OK);
   });

@@ -12,10 +12,10 @@
  *
  * It does not: read rows or check expiry (the replica does).
  */
-
 export { CollectedReply } from "./collected-reply.ts";
-export { isAtomicFor, recordCoordinatedWrite } from "./coordination.ts";
+export { isAtomicFor, mayCoordinate, recordCoordinatedWrite } from "./coordination.ts";
 export { executeOrCoordinate } from "./execute.ts";
 export { failureOf } from "./failure.ts";
 export { keyspaceHandlers } from "./handlers.ts";
+export { checkScriptFlush } from "./scripts.ts";
 export { type KeyScope, type KeyspaceClient, sendToShard, sendToShards, shardsOf, slotsFor } from "./shards.ts";

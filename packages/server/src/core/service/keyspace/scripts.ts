@@ -2,6 +2,7 @@ import type { Slot } from "../../base/index.ts";
 import {
   AsyncReply,
   array,
+  checkFlushMode,
   err,
   errorReply,
   integer,
@@ -10,7 +11,6 @@ import {
   type Reply,
   SYNTAX_ERROR,
   scripts,
-  word,
 } from "../../execution/commands/index.ts";
 import type { NodeApi } from "../../node/index.ts";
 import { failureOf } from "./failure.ts";
@@ -21,6 +21,9 @@ const NOT_BUSY = errorReply("NOTBUSY", "No scripts in execution right now.");
 const AGAIN = "Send the command again to apply it to all shards.";
 /** SCRIPT covers all shards even on the cluster port, because EVALSHA runs wherever its keys are. */
 const EVERYWHERE = { redirect: false, stale: false } as const;
+
+/** Validates the arguments of SCRIPT FLUSH. */
+export const checkScriptFlush = (args: readonly Uint8Array[]): Reply | undefined => checkFlushMode(args) && BAD_FLUSH;
 
 /** Returns the handlers of SCRIPT. Each shard has its own script cache, so they go to all shards. */
 export function scriptHandlers(node: NodeApi): NodeHandlers<unknown> {
@@ -34,8 +37,9 @@ export function scriptHandlers(node: NodeApi): NodeHandlers<unknown> {
       });
       return later;
     },
-    "script|flush": ([mode, ...rest]) => {
-      if (rest.length > 0 || (mode !== undefined && !["async", "sync"].includes(word(mode)))) return BAD_FLUSH;
+    "script|flush": (args) => {
+      const refusal = checkScriptFlush(args);
+      if (refusal !== undefined) return refusal;
       const later = new AsyncReply();
       sendToShards(EVERYWHERE, node, scripts.flush, [], shards(), (replies) => {
         later.complete(failureOf(scripts.flush, replies, "some shards have flushed their scripts", AGAIN) ?? OK);

@@ -2,6 +2,7 @@ import { EMPTY_BYTES, utf8Bytes } from "../../../base/index.ts";
 import { err, type NodeHandlers, OK, type Reply } from "../../../execution/commands/index.ts";
 import { parseDatabase } from "../refusals/index.ts";
 import type { Client, SharedState } from "../state/index.ts";
+import { option } from "./options.ts";
 import { wait, waitaof } from "./wait.ts";
 
 const PONG: Reply = { type: "simple", text: "PONG" };
@@ -22,6 +23,8 @@ function reset(client: Client, { access, pubsub, monitors }: SharedState): Reply
   client.resp = 2;
   client.name = "";
   client.stale = false;
+  client.atomicMultiKeyCommands = undefined;
+  client.orderedPipelines = undefined;
   client.redirect = client.isOnClusterPort;
   client.selectFailed = false;
   client.database = 0;
@@ -66,6 +69,7 @@ export const connectionHandlers = (shared: SharedState): NodeHandlers<Client> =>
     client.redirect = false;
     return OK;
   },
+  "sherd.option": (args, client) => option(args, client, shared.node),
   wait: (args, client) => wait(args, client, shared),
   waitaof: (args, client) => waitaof(args, client, shared),
 });

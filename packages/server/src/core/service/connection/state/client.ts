@@ -72,6 +72,9 @@ export abstract class Client implements RequestOwner, PubSubClient {
   libraryVersion = "";
   /** The client sent READONLY, so any replica may serve its reads. */
   stale = false;
+  /** These two are set by SHERD.OPTION. While they are undefined, the settings of the cluster apply. */
+  atomicMultiKeyCommands: boolean | undefined;
+  orderedPipelines: boolean | undefined;
   /** The selected database. */
   database = 0;
   /** The client's last SELECT failed, so commands on keys are rejected (`refusals/database.ts`). */

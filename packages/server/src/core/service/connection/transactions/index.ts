@@ -2,7 +2,7 @@
  * transactions: MULTI, EXEC, DISCARD, WATCH and UNWATCH of one client.
  *
  * Invariants
- * - Queued commands have no effect until EXEC, which sends them to their shard as one command.
+ * - Queued commands have no effect until EXEC, which sends them as one command to their shard or the coordinator.
  * - A transaction that lost a command, because of an error, changed ACL rules or memory pressure, runs nothing.
  * - Queued commands and watched keys are bounded, for each client and for all clients together.
  *

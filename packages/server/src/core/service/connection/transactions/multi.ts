@@ -1,6 +1,5 @@
 import {
   databaseOf,
-  type GroupId,
   hashSlotOf,
   INPUT_MEMORY_FULL_TEXT,
   inAnySlots,
@@ -22,6 +21,7 @@ import {
   transactions,
 } from "../../../execution/commands/index.ts";
 import type { InputBudget } from "../../../execution/resp/index.ts";
+import { NO_SCRIPT } from "../../dispatch/index.ts";
 import { LocalCommandBudget, type Queued } from "./queued.ts";
 
 /** The memory that a queued argument of a local command takes in addition to its bytes. */
@@ -46,7 +46,6 @@ export const transactionTooLarge = ({ transactionCommandsMax, transactionBytesMa
 interface KeyLocation {
   readonly key: Uint8Array | undefined;
   readonly slot: Slot;
-  readonly group: GroupId;
 }
 
 /** The commands that one client has queued since MULTI. */
@@ -72,8 +71,14 @@ export class Multi {
   /** The internal command as which the shard executes the transaction. */
   spec: CommandSpec = transactions.read;
   location: KeyLocation | undefined;
-  /** The error for EXEC if the keys span more slots or shards than the client may use. */
+  /** Set if the keys span several shards, or several slots on the cluster port. Without a coordinator, EXEC fails. */
   crossSlotError: Reply | undefined;
+  /** A queued command needs the coordinator by itself. */
+  needsCoordinator = false;
+  /** The result of `scriptIdOf` for the first queued script. */
+  script: number = NO_SCRIPT;
+  /** Each command must name its database, because that of `location` may be another one. */
+  namesDatabases = false;
   /** The size and the keys of the queued commands, which the limits refer to. */
   #bytes = 0;
   #keys = 0;

@@ -1,4 +1,4 @@
-import { assert, LEVEL_NEWEST } from "../../../base/index.ts";
+import { assert, inDatabase, LEVEL_NEWEST } from "../../../base/index.ts";
 import {
   arityFits,
   type CommandSpec,
@@ -12,11 +12,12 @@ import {
   type Reply,
   type ShardOf,
   SLOT_NOT_SERVED,
+  slotOfKey,
   transactions,
   wrongArity,
 } from "../../../execution/commands/index.ts";
 import { movedTo } from "../../../node/index.ts";
-import { withAclRules } from "../../dispatch/index.ts";
+import { Coordinated, NO_SCRIPT, type ShardCommand, scriptIdOf, withAclRules } from "../../dispatch/index.ts";
 import type { LocalCommands } from "../handlers/index.ts";
 import {
   discardedBecauseOf,
@@ -26,8 +27,9 @@ import {
   subcommandOrArityError,
   unknownCommandError,
 } from "../refusals/index.ts";
-import { DeferredReply, type InFlightRequest } from "../requests/index.ts";
+import { COORDINATOR, DeferredReply, type InFlightRequest } from "../requests/index.ts";
 import { type Client, type HeldTransaction, isExpensive, type SharedState } from "../state/index.ts";
+import { commandOnAllShards } from "./all-shards.ts";
 import { ExecRequest, merge } from "./exec-request.ts";
 import { Multi, transactionTooLarge } from "./multi.ts";
 import { isLocal } from "./queued.ts";
@@ -56,14 +58,13 @@ const EVICTED = errorReply(
 const NEVER_QUEUED: ReadonlySet<string> = new Set(["quit", "reset"]);
 
 /**
- * MULTI, EXEC, DISCARD, WATCH and UNWATCH of one connection. EXEC sends the queued commands to their shard as one
- * command. Until then they have no effect.
+ * MULTI, EXEC, DISCARD, WATCH and UNWATCH of one connection. EXEC sends the queued commands as one command to
+ * their shard, or to the coordinator if they need several. Until then they have no effect.
  */
 export class Transactions implements HeldTransaction {
   readonly #client: Client;
   readonly #shared: SharedState;
   readonly #localCommands: LocalCommands;
-  readonly #shardOf: ShardOf | undefined;
   readonly #watches: Watches;
   #multi: Multi | undefined;
   /** The node discarded the queued commands and watched keys, and the client has not been told yet. */
@@ -73,8 +74,11 @@ export class Transactions implements HeldTransaction {
     this.#client = client;
     this.#shared = shared;
     this.#localCommands = localCommands;
-    this.#shardOf = shared.dispatcher.shardLookupFor(client);
-    this.#watches = new Watches(shared.input, this.#shardOf);
+    this.#watches = new Watches(shared.input);
+  }
+
+  get #shardOf(): ShardOf | undefined {
+    return this.#shared.dispatcher.shardLookupFor(this.#client);
   }
 
   /** Discards the queued commands and watched keys, for DISCARD, UNWATCH, RESET or a disconnect. */
@@ -111,7 +115,7 @@ export class Transactions implements HeldTransaction {
 
   /** Whether EXEC will send a request to a shard. */
   get needsShard(): boolean {
-    return this.#multi?.location !== undefined || this.#watches.first !== undefined;
+    return (this.#multi?.encoder.count ?? 0) > 0 || this.#watches.keys > 0;
   }
 
   get watched(): number {
@@ -124,8 +128,8 @@ export class Transactions implements HeldTransaction {
     return this.#multi !== undefined;
   }
 
-  /** Handles one of the five transaction commands. Returns undefined if the command must wait for an earlier WATCH. */
-  handle(spec: CommandSpec, args: readonly Uint8Array[]): Reply | InFlightRequest | undefined {
+  /** Handles one of the five transaction commands. Returns undefined if the command must wait for earlier ones. */
+  handle(spec: CommandSpec, args: readonly Uint8Array[]): Reply | InFlightRequest | DeferredReply | undefined {
     if (spec.name === "exec") return this.#exec(spec, args);
     if (!arityFits(spec, args.length)) return this.#refuse(wrongArity(spec.name));
     switch (spec.name) {
@@ -144,7 +148,7 @@ export class Transactions implements HeldTransaction {
         this.end();
         return OK;
       case "watch":
-        return this.#watch(args);
+        return this.#watch(spec, args);
       default:
         this.end();
         return OK;
@@ -176,6 +180,8 @@ export class Transactions implements HeldTransaction {
     const selected = spec.name === "select" ? parseDatabase(own[0] as Uint8Array) : undefined;
     const refusal = subcommandOrArityError(spec, own) ?? (typeof selected === "number" ? undefined : selected);
     if (refusal !== undefined) return this.#shared.countRejected(spec, refusal);
+    const wide = this.#shared.dispatcher.mayCoordinate(this.#client) ? commandOnAllShards(spec, args) : undefined;
+    if (wide !== undefined) return this.#queueForAllShards(multi, spec, wide);
     if (typeof selected === "number") {
       multi.database = selected;
       multi.selects = true;
@@ -203,33 +209,63 @@ export class Transactions implements HeldTransaction {
   #queueForShard(multi: Multi, spec: CommandSpec, args: readonly Uint8Array[]): Reply | undefined {
     // As in Redis, invalid arguments fail only this command, at EXEC. The other commands still run.
     const refused = checkArguments(spec, args, LEVEL_NEWEST);
-    if (refused !== undefined) return multi.addLocal(args, () => this.#shared.countRejected(spec, refused));
+    if (refused !== undefined) return this.#queueInvalid(multi, spec, args, refused);
     const { node, dispatcher } = this.#shared;
-    const slot = dispatcher.routeToOneShard(spec, args, multi.database, this.#shardOf);
-    if (typeof slot !== "number") return slot;
+    const { redirect, stale, user } = this.#client;
+    const route = dispatcher.routeUnsplit(spec, args, multi.database, this.#client);
+    if (typeof route !== "number" && !(route instanceof Coordinated)) return route;
+    const slot = typeof route === "number" ? route : route.slot;
     const group = node.shardOf(slot);
     if (group === undefined) return SLOT_NOT_SERVED;
-    const { redirect, stale, user } = this.#client;
     // Redirect a cluster client immediately, so that it does not queue commands on a node that will not run them.
     const moved = redirect && !(stale && !isWrite(spec)) ? movedTo(node, slot, group) : undefined;
     if (moved !== undefined) return moved;
-    const keys = keysOf(spec, args);
-    const keyLocation = { key: keys[0], slot, group };
+    if (route instanceof Coordinated) multi.needsCoordinator = true;
+    if (multi.script === NO_SCRIPT) multi.script = scriptIdOf(spec, args);
     const script = withAclRules(user, spec, args);
-    return multi.add(script?.spec ?? spec, script?.args ?? args, keyLocation, keys.length);
+    const keys = keysOf(spec, args);
+    return multi.add(script?.spec ?? spec, script?.args ?? args, { key: keys[0], slot }, keys.length);
   }
 
-  #watch(args: readonly Uint8Array[]): Reply | InFlightRequest | undefined {
+  #queueForAllShards(multi: Multi, sent: CommandSpec, command: ShardCommand | Reply): Reply | undefined {
+    if ("type" in command) return this.#queueInvalid(multi, sent, [], command);
+    const { count } = multi.encoder;
+    const refusal = this.#queueForShard(multi, command.spec, command.args);
+    if (multi.encoder.count > count) multi.needsCoordinator = true;
+    return refusal;
+  }
+
+  /** Queues a command that will only reply with this error. */
+  #queueInvalid(multi: Multi, spec: CommandSpec, args: readonly Uint8Array[], error: Reply): Reply | undefined {
+    const key = args[spec.keys.first - 1];
+    // With SHERD.ONCE the session is in the shard of the first key, and the client cannot know that its command fails.
+    if (key !== undefined && multi.location?.key === undefined && this.#shared.dispatcher.mayCoordinate(this.#client)) {
+      multi.addLocation({ key, slot: inDatabase(multi.database, slotOfKey(key)) });
+      multi.namesDatabases = true;
+    }
+    return multi.addLocal(args, () => this.#shared.countRejected(spec, error));
+  }
+
+  #watch(spec: CommandSpec, args: readonly Uint8Array[]): Reply | InFlightRequest | DeferredReply | undefined {
     if (this.#multi !== undefined) return err("WATCH inside MULTI is not allowed");
-    const { database } = this.#client;
-    const slot = this.#shared.dispatcher.routeToOneShard(transactions.watch, args, database, this.#shardOf);
-    if (typeof slot !== "number") return slot;
-    const refusal = this.#watches.conflict(args, slot, this.#shared.node.requestLimits);
+    const { node, dispatcher, pause, timer } = this.#shared;
+    const client = this.#client;
+    const watches = this.#watches;
+    const route = dispatcher.routeUnsplit(transactions.watch, args, client.database, client);
+    if (typeof route !== "number" && !(route instanceof Coordinated)) return route;
+    const place = { key: args[0] as Uint8Array, slot: typeof route === "number" ? route : route.slot };
+    const crossKey = dispatcher.mayCoordinate(client) ? undefined : watches.crossKeyError(place, this.#shardOf);
+    const refusal = crossKey ?? watches.limitError(args.length, node.requestLimits);
     // An earlier WATCH that is still in flight may fail, and then this WATCH no longer conflicts with it.
-    if (refusal !== undefined) return this.#watches.isInFlight ? undefined : refusal;
-    const group = this.#shared.node.shardOf(slot);
-    if (group === undefined) return SLOT_NOT_SERVED;
-    return this.#watches.add(this.#client, args, slot, group, this.#shared.timer.arrivalUs());
+    if (refusal !== undefined) return watches.isInFlight ? undefined : refusal;
+    if (typeof route === "number") {
+      const group = node.shardOf(route);
+      return group === undefined ? SLOT_NOT_SERVED : watches.add(client, args, route, group, timer.arrivalUs());
+    }
+    if (!client.replies.empty || pause.holds(false)) return undefined;
+    const later = watches.addAcrossShards(client, node, args);
+    if ("type" in later) return later;
+    return later.reply ?? new DeferredReply(later, { spec, args, owner: client }, timer.nowUs());
   }
 
   #exec(spec: CommandSpec, args: readonly Uint8Array[]): Reply | InFlightRequest | undefined {
@@ -242,6 +278,7 @@ export class Transactions implements HeldTransaction {
     if (this.#watches.isInFlight) return undefined;
     const { versions, untilMs, locations } = this.#watches;
     const evicted = this.#evicted;
+    const { needsShard } = this;
     const admission = this.hasExpensiveLocalCommands ? this.#shared.node.admission : undefined;
     this.end();
     if (evicted) return EVICTED;
@@ -250,9 +287,14 @@ export class Transactions implements HeldTransaction {
     // The commands were checked when they were queued, against ACL rules that have changed since.
     if (multi.user !== this.#client.user) return RULES_CHANGED;
     for (const keyLocation of locations) multi.addLocation(keyLocation);
-    if (multi.crossSlotError !== undefined) return multi.crossSlotError;
-    if (multi.location === undefined) return merge(multi.queue, []);
-    const argument = multi.encoder.finish(versions, untilMs);
+    const { node, dispatcher } = this.#shared;
+    if (multi.crossSlotError !== undefined && !dispatcher.mayCoordinate(this.#client)) return multi.crossSlotError;
+    if (multi.location === undefined || !needsShard) return merge(multi.queue, []);
+    const isCoordinated =
+      multi.crossSlotError !== undefined || multi.needsCoordinator || dispatcher.scripts.skipsShard(multi.script);
+    const group = isCoordinated ? COORDINATOR : node.shardOf(multi.location.slot);
+    if (group === undefined) return SLOT_NOT_SERVED;
+    const argument = multi.encoder.finish(versions, untilMs, multi.namesDatabases);
     if (argument.length > multi.limits.transactionBytesMax) return transactionTooLarge(multi.limits);
     const { user, spec: shardSpec, location, queue } = multi;
     // Reuse the cost estimate, to avoid a second scan of possibly thousands of commands.
@@ -265,12 +307,13 @@ export class Transactions implements HeldTransaction {
       shardSpec,
       argument,
       location.slot,
-      location.group,
+      group,
       arrivedUs,
       queue,
       admission,
     );
     request.selects = multi.selects;
+    request.script = multi.script;
     return request;
   }
 }

@@ -1,5 +1,15 @@
-import { assert, databaseOf, type GroupId, type RequestLimits, type Slot, utf8Bytes } from "../../../base/index.ts";
 import {
+  assert,
+  databaseOf,
+  type GroupId,
+  inAnySlots,
+  inDatabase,
+  type RequestLimits,
+  type Slot,
+  utf8Bytes,
+} from "../../../base/index.ts";
+import {
+  AsyncReply,
   type CommandSpec,
   commandByName,
   crossKeyError,
@@ -9,36 +19,59 @@ import {
   OK,
   type Reply,
   type ShardOf,
+  slotOfKey,
   transactions,
   type Watched,
 } from "../../../execution/commands/index.ts";
 import type { InputBudget } from "../../../execution/resp/index.ts";
+import type { NodeApi } from "../../../node/index.ts";
+import { type KeyspaceClient, sendToShard } from "../../keyspace/index.ts";
 import { InFlightRequest, type RequestOwner } from "../requests/index.ts";
 import { INPUT_MEMORY_FULL, TRANSACTION_ARGUMENT_OVERHEAD_BYTES } from "./multi.ts";
 
 const WATCH = commandByName(utf8Bytes("watch")) as CommandSpec;
 
-/** A WATCH in flight. The shard replies with the keys' versions, and the client gets OK. */
-export class WatchRequest extends InFlightRequest {
+/** The keys of one WATCH that are in one shard. */
+class WatchedKeys {
+  readonly keys: readonly Uint8Array[];
+  readonly slot: Slot;
+  /** The memory that the keys have reserved from the shared input budget. */
+  readonly bytes: number;
   /** The keys with their versions. Undefined until the shard has replied. */
   watched: readonly Watched[] | undefined;
   /** When a field of one of the keys expires. It is infinite if none does. */
   untilMs: number = Number.POSITIVE_INFINITY;
-  /** The memory that the keys have reserved from the shared input budget. */
-  readonly bytes: number;
+
+  /** Copies the keys, which are views of the connection's input. */
+  constructor(keys: readonly Uint8Array[], slot: Slot) {
+    this.keys = keys.map((key) => key.slice());
+    this.slot = slot;
+    this.bytes = bytesOf(keys);
+  }
+
+  /** Takes the versions from the shard's reply. Those of a repeated read replace the earlier ones. */
+  record(items: readonly Reply[]): void {
+    const numbers = items.map((item) => {
+      assert(item.type === "integer", "versions and times are integers");
+      return Number(item.value);
+    });
+    const database = databaseOf(this.slot);
+    this.watched = this.keys.map((key, at) => ({ key, version: numbers[at] as number, database }));
+    this.untilMs = numbers[this.keys.length] ?? Number.POSITIVE_INFINITY;
+  }
+}
+
+const bytesOf = (keys: readonly Uint8Array[]): number =>
+  keys.reduce((sum, key) => sum + key.length + TRANSACTION_ARGUMENT_OVERHEAD_BYTES, 0);
+
+/** A WATCH in flight to one shard. The shard replies with the keys' versions, and the client gets OK. */
+export class WatchRequest extends InFlightRequest {
+  readonly #keys: WatchedKeys;
   readonly #watches: Watches;
 
-  constructor(
-    owner: RequestOwner,
-    keys: readonly Uint8Array[],
-    bytes: number,
-    slot: Slot,
-    group: GroupId,
-    arrivedUs: number,
-    watches: Watches,
-  ) {
-    super(owner, transactions.watch, keys, slot, group, false, arrivedUs);
-    this.bytes = bytes;
+  constructor(owner: RequestOwner, keys: WatchedKeys, group: GroupId, arrivedUs: number, watches: Watches) {
+    super(owner, transactions.watch, keys.keys, keys.slot, group, false, arrivedUs);
+    this.#keys = keys;
     this.#watches = watches;
   }
 
@@ -48,58 +81,29 @@ export class WatchRequest extends InFlightRequest {
 
   /** Cancels a WATCH that was rejected before it was sent to the shard. */
   cancel(): void {
-    this.#watches.forget(this);
+    this.#watches.forget(this.#keys);
   }
 
-  /** May be called again if the read is repeated. The later versions then replace the earlier ones. */
   override complete(reply: Reply): void {
-    if (reply.type !== "array") {
-      this.#watches.forget(this);
-      return super.complete(reply);
-    }
-    const numbers = reply.items.map((item) => {
-      assert(item.type === "integer", "versions and times are integers");
-      return Number(item.value);
-    });
-    const database = databaseOf(this.slot);
-    this.watched = this.args.map((key, at) => ({ key, version: numbers[at] as number, database }));
-    this.untilMs = numbers[this.args.length] ?? Number.POSITIVE_INFINITY;
-    this.#watches.completed(this);
-    super.complete(OK);
+    if (reply.type === "array") this.#watches.completed(this.#keys, reply.items);
+    else this.cancel();
+    super.complete(reply.type === "array" ? OK : reply);
   }
 }
 
-/**
- * The keys that one client watches. They must share a slot or shard like the keys of one command, because EXEC is one
- * command.
- */
+/** The keys that one client watches. */
 export class Watches {
   readonly #input: InputBudget;
-  readonly #shardOf: ShardOf | undefined;
-  /** One request for each WATCH that has not failed. */
-  #requests: WatchRequest[] = [];
-  /** The requests whose versions have not arrived. Totals are kept, because a client may send one WATCH per key. */
-  readonly #inFlight: Set<WatchRequest> = new Set();
-  #keys = 0;
-  #bytes = 0;
-
-  constructor(input: InputBudget, shardOf: ShardOf | undefined) {
-    this.#input = input;
-    this.#shardOf = shardOf;
-  }
-
-  /** The oldest WATCH, or undefined if no key is watched. */
-  get first(): WatchRequest | undefined {
-    return this.#requests[0];
-  }
-
+  /** The keys of each WATCH that has not failed. */
+  #parts: WatchedKeys[] = [];
+  /** The parts whose versions have not arrived. Totals are kept, because a client may send one WATCH per key. */
+  readonly #inFlight: Set<WatchedKeys> = new Set();
   /** The number of watched keys. */
-  get keys(): number {
-    return this.#keys;
-  }
+  keys = 0;
+  bytes = 0;
 
-  get bytes(): number {
-    return this.#bytes;
+  constructor(input: InputBudget) {
+    this.#input = input;
   }
 
   /** Whether a WATCH is still in flight. */
@@ -108,73 +112,110 @@ export class Watches {
   }
 
   get versions(): Watched[] {
-    return this.#requests.flatMap(({ watched }) => watched ?? []);
+    return this.#parts.flatMap(({ watched }) => watched ?? []);
   }
 
   /** When the first field of a watched hash expires, or 0 if none does. */
   get untilMs(): number {
-    const firstMs = this.#requests.reduce((ms, { untilMs }) => Math.min(ms, untilMs), Number.POSITIVE_INFINITY);
+    const firstMs = this.#parts.reduce((least, { untilMs }) => Math.min(least, untilMs), Number.POSITIVE_INFINITY);
     return Number.isFinite(firstMs) ? firstMs : 0;
   }
 
-  /** The location of the first key of each WATCH. */
-  get locations(): (KeyPlace & { readonly group: GroupId })[] {
-    return this.#requests.map(({ args, slot, group }) => ({ key: args[0] as Uint8Array, slot, group }));
+  /** The location of the first key of each WATCH in each shard. */
+  get locations(): KeyPlace[] {
+    return this.#parts.map(({ keys, slot }) => ({ key: keys[0] as Uint8Array, slot }));
   }
 
-  /** Returns an error if these keys cannot be watched in addition to the current ones. */
-  conflict(args: readonly Uint8Array[], slot: Slot, { watchedKeysMax }: RequestLimits): Reply | undefined {
-    const { first } = this;
-    const place = { key: args[0] as Uint8Array, slot };
-    const refusal =
-      first && crossKeyError({ key: first.args[0] as Uint8Array, slot: first.slot }, place, this.#shardOf);
-    if (refusal !== undefined) return refusal;
-    return this.keys + args.length > watchedKeysMax
+  /** Returns an error if one command cannot use this key together with the watched ones. */
+  crossKeyError(place: KeyPlace, shardOf: ShardOf | undefined): Reply | undefined {
+    const [first] = this.#parts;
+    return first && crossKeyError({ key: first.keys[0] as Uint8Array, slot: first.slot }, place, shardOf);
+  }
+
+  /** Returns an error if this many more keys cannot be watched. */
+  limitError(count: number, { watchedKeysMax }: RequestLimits): Reply | undefined {
+    return this.keys + count > watchedKeysMax
       ? err(`at most ${watchedKeysMax} keys may be watched at a time`)
       : undefined;
   }
 
-  /** Builds the request that reads the keys' versions from the shard. */
+  /** Builds the request that reads the keys' versions from their shard. */
   add(
     owner: RequestOwner,
-    args: readonly Uint8Array[],
+    keys: readonly Uint8Array[],
     slot: Slot,
     group: GroupId,
     arrivedUs: number,
   ): WatchRequest | ErrorReply {
-    const bytes = args.reduce((sum, arg) => sum + arg.length + TRANSACTION_ARGUMENT_OVERHEAD_BYTES, 0);
-    if (!this.#input.reserve(bytes)) return INPUT_MEMORY_FULL;
-    const keys = args.map((arg) => arg.slice());
-    const request = new WatchRequest(owner, keys, bytes, slot, group, arrivedUs, this);
-    this.#requests.push(request);
-    this.#inFlight.add(request);
-    this.#keys += keys.length;
-    this.#bytes += bytes;
-    return request;
+    if (!this.#input.reserve(bytesOf(keys))) return INPUT_MEMORY_FULL;
+    return new WatchRequest(owner, this.#addPart(keys, slot), group, arrivedUs, this);
   }
 
-  /** The versions of a WATCH have arrived. */
-  completed(request: WatchRequest): void {
-    this.#inFlight.delete(request);
+  /**
+   * Watches keys of several shards, and reads their versions concurrently. If one read fails, none of the keys is
+   * watched. The client must have nothing else in flight.
+   */
+  addAcrossShards(client: KeyspaceClient, node: NodeApi, keys: readonly Uint8Array[]): AsyncReply | ErrorReply {
+    if (!this.#input.reserve(bytesOf(keys))) return INPUT_MEMORY_FULL;
+    const byShard = new Map<GroupId | undefined, Uint8Array[]>();
+    for (const key of keys) {
+      const group = node.shardOf(slotOfKey(key));
+      const known = byShard.get(group);
+      if (known === undefined) byShard.set(group, [key]);
+      else known.push(key);
+    }
+    const parts = [...byShard.values()].map((part) =>
+      this.#addPart(part, inDatabase(client.database ?? 0, inAnySlots(slotOfKey(part[0] as Uint8Array)))),
+    );
+    const later = new AsyncReply();
+    let failure: Reply | undefined;
+    let open = parts.length;
+    for (const part of parts) {
+      sendToShard(client, node, transactions.watch, part.slot, part.keys, (reply) => {
+        if (reply.type === "array") this.completed(part, reply.items);
+        else failure ??= reply;
+        open -= 1;
+        if (open > 0) return;
+        if (failure !== undefined) for (const failed of parts) this.forget(failed);
+        later.complete(failure ?? OK);
+      });
+    }
+    return later;
   }
 
-  /** Removes a WATCH that failed, and so has no effect. */
-  forget(refused: WatchRequest): void {
-    const at = this.#requests.lastIndexOf(refused);
+  /** The caller has reserved the memory. */
+  #addPart(keys: readonly Uint8Array[], slot: Slot): WatchedKeys {
+    const part = new WatchedKeys(keys, slot);
+    this.#parts.push(part);
+    this.#inFlight.add(part);
+    this.keys += keys.length;
+    this.bytes += part.bytes;
+    return part;
+  }
+
+  /** The shard has replied with the versions. */
+  completed(part: WatchedKeys, items: readonly Reply[]): void {
+    part.record(items);
+    this.#inFlight.delete(part);
+  }
+
+  /** Removes the keys of a WATCH that failed, and so has no effect. */
+  forget(part: WatchedKeys): void {
+    const at = this.#parts.lastIndexOf(part);
     // UNWATCH may have arrived before the shard's reply.
     if (at < 0) return;
-    this.#requests.splice(at, 1);
-    this.#inFlight.delete(refused);
-    this.#keys -= refused.args.length;
-    this.#bytes -= refused.bytes;
-    this.#input.release(refused.bytes);
+    this.#parts.splice(at, 1);
+    this.#inFlight.delete(part);
+    this.keys -= part.keys.length;
+    this.bytes -= part.bytes;
+    this.#input.release(part.bytes);
   }
 
   end(): void {
     this.#input.release(this.bytes);
-    this.#requests = [];
+    this.#parts = [];
     this.#inFlight.clear();
-    this.#keys = 0;
-    this.#bytes = 0;
+    this.keys = 0;
+    this.bytes = 0;
   }
 }

@@ -1,0 +1,170 @@
+import { describe, expect, test } from "vitest";
+import { databaseOf, groupId, hashSlotOf, latin1Bytes } from "../../base/index.ts";
+import { errorReply, slotOfKey, transactions } from "../../execution/commands/index.ts";
+import type { Request } from "../../node/index.ts";
+import type { FakeClient, Shown } from "./testing/fake-client.ts";
+import type { FakeNode } from "./testing/fake-node.ts";
+import { world } from "./testing/world.ts";
+
+/** With three shards, the keys a, b and c are in three different ones. */
+const cluster = { shards: 3, coordinator: true } as const;
+const coordinated = (node: FakeNode): string[] => [...node.coordinated].map(({ spec }) => spec.name);
+const lastCoordinated = (node: FakeNode): Request => [...node.coordinated].at(-1) as Request;
+
+/** Runs a transaction whose commands are given as lines, and returns the reply to EXEC. */
+function exec(client: FakeClient, ...lines: string[]): Shown {
+  client.pipeline(["MULTI"], ...lines.map((line) => line.split(" ")), ["EXEC"]);
+  return client.take().at(-1) as Shown;
+}
+
+test("a command goes to the coordinator only if its keys are in several shards", () => {
+  const { node, client } = world(cluster);
+  client.ask("SELECT", "2");
+  client.ask("SET", "a", "1");
+  expect(client.ask("RENAME", "a", "{a}x")).toBe("OK");
+  expect(coordinated(node)).toEqual([]);
+  expect(client.ask("RENAME", "{a}x", "b")).toBe("OK");
+  expect(client.ask("EVAL", "return redis.call('GET', KEYS[2])", "2", "a", "b")).toBe("1");
+  expect(coordinated(node)).toEqual(["rename", "eval"]);
+  const { slot } = lastCoordinated(node);
+  expect([databaseOf(slot), hashSlotOf(slot)]).toEqual([2, slotOfKey(latin1Bytes("a"))]);
+});
+
+test("the cluster port takes any keys only after SHERD.FORWARD", () => {
+  const client = world(cluster).another(true);
+  expect(client.ask("MSETNX", "a", "1", "b", "2")).toMatch(/^-CROSSSLOT/);
+  expect(exec(client, "SET a 1", "SET b 2")).toMatch(/^-CROSSSLOT/);
+  client.ask("SHERD.FORWARD");
+  expect(client.ask("MSETNX", "a", "1", "b", "2")).toBe(1);
+  expect(exec(client, "INCR a", "INCR b")).toEqual([2, 3]);
+  client.ask("RESET");
+  expect(client.ask("WATCH", "a", "b")).toMatch(/^-CROSSSLOT/);
+});
+
+test("a connection switches between shards and coordinator only when it has nothing in flight", () => {
+  const { node, client } = world({ ...cluster, manual: true });
+  client.pipeline(["SET", "c", "1"], ["COPY", "c", "a"], ["COPY", "a", "b"], ["GET", "b"], ["GET", "c"]);
+  const rounds: string[][] = [];
+  while (node.waiting.length > 0) {
+    rounds.push(node.waiting.map(({ spec }) => spec.name));
+    node.answerAll();
+    node.pass();
+  }
+  expect(rounds).toEqual([["set"], ["copy", "copy"], ["get", "get"]]);
+  expect(client.take()).toEqual(["OK", 1, 1, "1", "1"]);
+});
+
+test("WAIT covers the coordinator and the shards that a coordinated write may have changed", () => {
+  const { node, client } = world(cluster);
+  const asked = (): number[] => {
+    const groups: number[] = [];
+    node.holding = (group) => {
+      groups.push(group);
+      return { applied: 1, own: 1, matched: [1, 1] };
+    };
+    expect(client.ask("WAIT", "2", "100")).toBe(2);
+    return groups;
+  };
+  client.ask("MSETNX", "a", "1", "b", "2");
+  expect(asked()).toEqual([1, 3, 4]);
+  client.ask("EVAL", "return 1", "2", "a", "b");
+  expect(asked()).toEqual([1, 2, 3, 4]);
+});
+
+describe("transactions", () => {
+  test("WATCH reads each shard's versions there, and EXEC checks all of them", () => {
+    const { node, client, another } = world(cluster);
+    client.ask("MSET", "a", "1", "b", "2");
+    for (const [changed, reply] of [
+      ["b", null],
+      ["a", null],
+      ["other", ["OK"]],
+    ] as const) {
+      expect(client.ask("WATCH", "a", "b", "{a}x")).toBe("OK");
+      another().ask("SET", changed, "x");
+      expect(exec(client, "SET c 3")).toEqual(reply);
+    }
+    expect(coordinated(node)).toEqual(["exec", "exec", "exec"]);
+  });
+
+  test("separate WATCHes and commands in one shard stay off the coordinator, and in two shards do not", () => {
+    const { node, client } = world(cluster);
+    client.ask("WATCH", "a");
+    expect(exec(client, "SET {a}x 1")).toEqual(["OK"]);
+    expect(coordinated(node)).toEqual([]);
+    expect([client.ask("WATCH", "a"), client.ask("WATCH", "b")]).toEqual(["OK", "OK"]);
+    expect(exec(client)).toEqual([]);
+    expect(exec(client, "MSET a 1 b 2")).toEqual(["OK"]);
+    expect(coordinated(node)).toEqual(["exec", "exec"]);
+  });
+
+  test("a WATCH across shards waits for earlier writes, and watches nothing if one shard fails", () => {
+    const { node, connections, client } = world({ ...cluster, manual: true });
+    client.pipeline(["SET", "b", "1"], ["WATCH", "a", "b"]);
+    expect(node.executed).toEqual(["set"]);
+    node.answer();
+    node.pass();
+    node.reply = ({ slot }) => (node.shardOf(slot) === groupId(1) ? errorReply("CLUSTERDOWN", "down") : undefined);
+    node.answerAll();
+    node.pass();
+    expect(client.take()).toEqual(["OK", "-CLUSTERDOWN down"]);
+    expect([client.connection.load.watched, connections.input.takenBytes]).toEqual([0, 0]);
+  });
+
+  test("EXEC has the slot of the first key even if that key's command is invalid, because the session is there", () => {
+    const { node, client } = world(cluster);
+    const replies = exec(client, "INCRBY a 1.5", "SELECT 1", "SET b 2");
+    expect(replies).toEqual([expect.stringMatching(/^-ERR value is not an integer/), "OK", "OK"]);
+    expect(hashSlotOf(lastCoordinated(node).slot)).toBe(slotOfKey(latin1Bytes("a")));
+    expect(client.ask("GET", "b")).toBe("2");
+    expect(exec(client, "INCRBY a 1.5")).toHaveLength(1);
+    expect(node.executed.filter((name) => name === transactions.write.name)).toHaveLength(1);
+  });
+});
+
+describe("SHERD.OPTION", () => {
+  test("atomic-multi-key-commands overrides the cluster's setting until RESET", () => {
+    const { node, client } = world(cluster);
+    const isAtomic = (): boolean => {
+      const before = node.coordinated.size;
+      expect([client.ask("MSET", "a", "1", "b", "2"), client.ask("DEL", "a", "b", "c")]).toEqual(["OK", 2]);
+      const shown = client.ask("SHERD.OPTION", "atomic-multi-key-commands");
+      expect(node.coordinated.size - before).toBe(shown === "yes" ? 2 : 0);
+      return shown === "yes";
+    };
+    expect(isAtomic()).toBe(false);
+    client.ask("SHERD.OPTION", "ATOMIC-MULTI-KEY-COMMANDS", "YES");
+    expect(isAtomic()).toBe(true);
+    client.ask("SHERD.OPTION", "atomic-multi-key-commands", "default");
+    expect(isAtomic()).toBe(false);
+    client.ask("CONFIG", "SET", "atomic-multi-key-commands", "yes");
+    expect(isAtomic()).toBe(true);
+    client.ask("SHERD.OPTION", "atomic-multi-key-commands", "no");
+    expect(isAtomic()).toBe(false);
+    client.ask("RESET");
+    expect(isAtomic()).toBe(true);
+  });
+
+  test("ordered-pipelines makes a command wait for those in flight to other shards", () => {
+    const { node, client } = world({ ...cluster, manual: true });
+    const startedAtOnce = (): number => {
+      client.pipeline(["SET", "a", "1"], ["SET", "{a}x", "1"], ["SET", "b", "1"], ["GET", "c"]);
+      const started = node.waiting.length;
+      for (; node.waiting.length > 0; node.pass()) node.answerAll();
+      expect(client.take()).toHaveLength(4);
+      return started;
+    };
+    expect(startedAtOnce()).toBe(4);
+    client.ask("CONFIG", "SET", "ordered-pipelines", "yes");
+    expect(startedAtOnce()).toBe(2);
+    client.ask("SHERD.OPTION", "ordered-pipelines", "no");
+    expect(startedAtOnce()).toBe(4);
+  });
+
+  test("rejects unknown names and values, and atomicity that the cluster cannot give", () => {
+    const { client } = world({ shards: 3 });
+    expect(client.ask("SHERD.OPTION", "nothing", "yes")).toMatch(/^-ERR unknown option/);
+    expect(client.ask("SHERD.OPTION", "ordered-pipelines", "1")).toMatch(/^-ERR the value must be/);
+    expect(client.ask("SHERD.OPTION", "atomic-multi-key-commands", "yes")).toMatch(/finish the upgrade/);
+  });
+});

@@ -1,0 +1,35 @@
+import { bulkText, err, OK, type Reply, SYNTAX_ERROR, word } from "../../../execution/commands/index.ts";
+import type { NodeApi } from "../../../node/index.ts";
+import { clusterSettingsOf, coordinatorOf } from "../../../replication/cluster/index.ts";
+import type { Client } from "../state/index.ts";
+
+/** The settings of the cluster that a connection can override, by their names in CONFIG SET. */
+const OPTIONS: ReadonlyMap<string, "atomicMultiKeyCommands" | "orderedPipelines"> = new Map([
+  ["atomic-multi-key-commands", "atomicMultiKeyCommands"],
+  ["ordered-pipelines", "orderedPipelines"],
+]);
+
+const VALUES: ReadonlyMap<string, boolean | undefined> = new Map([
+  ["yes", true],
+  ["no", false],
+  ["default", undefined],
+]);
+
+const UNKNOWN_OPTION = err(`unknown option; the options are ${[...OPTIONS.keys()].join(" and ")}`);
+const UNKNOWN_VALUE = err("the value must be 'yes', 'no' or 'default'");
+const NO_COORDINATOR = err(
+  "atomic multi-key commands need the coordinator, which a cluster has from format level 3 on; finish the upgrade first",
+);
+
+/** Handles SHERD.OPTION. */
+export function option([name, value, ...rest]: readonly Uint8Array[], client: Client, { map }: NodeApi): Reply {
+  if (rest.length > 0) return SYNTAX_ERROR;
+  const field = OPTIONS.get(word(name as Uint8Array));
+  if (field === undefined) return UNKNOWN_OPTION;
+  if (value === undefined) return bulkText((client[field] ?? clusterSettingsOf(map)[field]) ? "yes" : "no");
+  if (!VALUES.has(word(value))) return UNKNOWN_VALUE;
+  const isOn = VALUES.get(word(value));
+  if (field === "atomicMultiKeyCommands" && isOn === true && coordinatorOf(map) === undefined) return NO_COORDINATOR;
+  client[field] = isOn;
+  return OK;
+}
