@@ -53,8 +53,8 @@ test("after a restart, commands on cold rows take about as much CPU time as on w
     };
     const [first, cold, warm] = [await cpuSeconds(0, 0), await cpuSeconds(1, 0), await cpuSeconds(1, 1)];
     console.log(`${name}: CPU seconds ${first.toFixed(2)} at first, ${cold.toFixed(2)} cold, ${warm.toFixed(2)} warm`);
-    // The process's CPU time includes the engine's thread. One restart per row took 5 to 10 s.
-    expect(cold).toBeLessThan(10 * warm + 0.5);
+    // The process's CPU time includes the engine's and V8's threads. One restart per row would take 5 to 10 s.
+    expect(cold).toBeLessThan(10 * warm + 1.5);
   }
 });
 
@@ -107,8 +107,8 @@ test.each([
   };
 
   // Every replica runs a write, and only the leader runs a read.
-  const count = "local n = 0 for i = 1, 1e8 do n = n + 1 end return n";
-  for (const name of ["EVAL", "EVAL_RO"]) expect(await timed(name, [name, count, "1", "z"])).toBe(1e8);
+  const count = "local n = 0 for i = 1, 4e7 do n = n + 1 end return n";
+  for (const name of ["EVAL", "EVAL_RO"]) expect(await timed(name, [name, count, "1", "z"])).toBe(4e7);
   expect(await timed("100,000 calls", ["EVAL", SCORE_ALL, "1", "z"])).toBe(1);
   if (!isSecure) {
     const pairs = range(500_000).flatMap((at) => [`${(at * 7_919) % 500_000}`, `member:${at + 50_000}`]);
@@ -117,7 +117,7 @@ test.each([
       "local s = string.rep(string.rep('x', 1e6), 50) redis.call('SET', KEYS[1], s) return #redis.call('GET', KEYS[1])";
     expect(await timed("a value of 50 MB in a script", ["EVAL", large, "1", "large"])).toBe(50e6);
     expect(await timed("an endless loop", ["EVAL", "while true do end", "1", "z"])).toMatch(
-      /after 1000000000 instructions/,
+      /after 500000000 instructions/,
     );
   }
   isDone = true;

@@ -1,19 +1,13 @@
 import { replaceMethods } from "../node/index.ts";
 import type { Bug } from "./bug.ts";
+import { SORTED_SETS } from "./command-names.ts";
 
 export const blockingReadBugs: readonly Bug[] = [
   {
     name: "blocking-read-absent",
-    what: "a row counts as absent if the command has given up waiting for it",
-    make: () => ({
-      engine: (engine) =>
-        replaceMethods(engine, {
-          getNow(key, keepWaiting) {
-            const value = engine.getNow(key, keepWaiting);
-            return value === "unread" ? "absent" : value;
-          },
-        }),
-    }),
+    what: "a blocking read finds no row that has left memory",
+    make: () => ({ engine: (engine) => replaceMethods(engine, { getNow: () => "absent" }) }),
+    commandNames: SORTED_SETS,
     profile: "tight",
     foundBySeed: 1n,
   },

@@ -1,12 +1,12 @@
 import { expect, test } from "vitest";
 import { LEVEL_2, TICK_MS } from "../base/index.ts";
-import { PEER_BUSY_SILENCE_MS, PEER_SILENCE_MS } from "./limits.ts";
+import { PEER_BUSY_GAP_MS, PEER_BUSY_SILENCE_MS, PEER_SILENCE_MS } from "./limits.ts";
 import { startAll, three } from "./testing/three.ts";
 
 test.each([
   ["no busy frame", [], PEER_SILENCE_MS],
   ["one busy frame", [true], PEER_BUSY_SILENCE_MS],
-  ["two busy frames", [true, true], PEER_SILENCE_MS],
+  ["two busy frames", [true, true], PEER_BUSY_GAP_MS],
   ["the end of a busy period", [true, false], PEER_SILENCE_MS],
 ])("after %s, a silent peer is dropped in time", (_, notices, silenceMs) => {
   const { cluster, a, b, c, all } = three();

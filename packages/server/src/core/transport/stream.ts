@@ -29,7 +29,7 @@ import {
 } from "./codec.ts";
 import { beginFrame, eachMessage, endFrame, FrameReader } from "./frames.ts";
 import { encodeJoinReply, encodeJoinRequest, readJoinReply, readJoinRequest } from "./join-codec.ts";
-import { PEER_BUSY_SILENCE_MS, PEER_FRAME_BYTES_MAX, PEER_SILENCE_MS } from "./limits.ts";
+import { PEER_BUSY_GAP_MS, PEER_BUSY_SILENCE_MS, PEER_FRAME_BYTES_MAX, PEER_SILENCE_MS } from "./limits.ts";
 
 const KIB = 1024;
 
@@ -161,7 +161,8 @@ export class PeerStream implements ConnectionHandler {
   overdue(nowMs: number): "late" | "silent" | undefined {
     if (this.#heard) this.#heardMs = nowMs;
     this.#heard = false;
-    const silenceMsMax = this.blockedNotices === 1 ? PEER_BUSY_SILENCE_MS : PEER_SILENCE_MS;
+    const busyMsMax = this.blockedNotices === 1 ? PEER_BUSY_SILENCE_MS : PEER_BUSY_GAP_MS;
+    const silenceMsMax = this.blockedNotices === 0 ? PEER_SILENCE_MS : busyMsMax;
     if (this.peer !== undefined) return nowMs - this.#heardMs > silenceMsMax ? "silent" : undefined;
     return nowMs - this.startedMs > (this.#connecting ? PEER_DIAL_MS : PEER_HANDSHAKE_MS) ? "late" : undefined;
   }

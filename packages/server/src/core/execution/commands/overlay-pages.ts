@@ -28,6 +28,10 @@ export class OverlayPages implements CollectionPages {
     this.#isBySlot = under.level >= LEVEL_3;
   }
 
+  get meter(): CollectionPages["meter"] {
+    return this.#under.pages.meter;
+  }
+
   get paging(): Paging {
     return this.#under.pages.paging;
   }

@@ -1,5 +1,5 @@
 import type { Level, Paging, Slot } from "../../base/index.ts";
-import type { PageEdit, UnlinkedPage } from "../../storage/btree/index.ts";
+import type { PageEdit, PageStore, UnlinkedPage } from "../../storage/btree/index.ts";
 import type { FoundKey, Row, RowHead, RowKind } from "../../storage/store/index.ts";
 import type { FamilyName } from "./families.ts";
 import type { Reply } from "./reply-types.ts";
@@ -38,6 +38,8 @@ export interface RowChange {
 
 /** Access to the B+tree pages of large collections (see `storage/btree/`). Each page is stored as a row of its own. */
 export interface CollectionPages {
+  /** See `PageStore.meter`. */
+  readonly meter?: PageStore["meter"];
   /** The sizes above which values are split into pages at the command's format level. */
   readonly paging: Paging;
   /** The same as `CommandContext.charge`. */

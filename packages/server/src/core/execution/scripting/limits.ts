@@ -22,8 +22,8 @@ export const LUA_OF_LEVEL_2: LuaBuild = {
   memoryBytesMax: 32 * MIB,
 };
 
-/** Redis executes at most about this many basic blocks in a second. Here they take a few seconds. */
-export const LUA_OF_LEVEL_3: LuaBuild = { file: "lua.wasm", instructionsMax: 1_000_000_000, memoryBytesMax: 512 * MIB };
+/** Redis needs more than a second for this many instructions, also on a fast host. Here they take 1.5 to 10 s. */
+export const LUA_OF_LEVEL_3: LuaBuild = { file: "lua.wasm", instructionsMax: 500_000_000, memoryBytesMax: 512 * MIB };
 
 /** The cost charged for one instruction, in the unit of `CommandContext.charge`. */
 export const INSTRUCTION_WORK_BYTES = 4;

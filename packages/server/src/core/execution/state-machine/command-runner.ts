@@ -7,6 +7,10 @@ import type { CommandView } from "./entry.ts";
 import { Level1Check } from "./level-1/check.ts";
 import { TransactionSlicer } from "./sliced-transaction.ts";
 
+const MANY_ARGUMENTS = 1_024;
+/** The work that one of many arguments is expected to cause. It is not charged. */
+const ARGUMENT_WORK_BYTES = 4_096;
+
 export type RunnableSpec = CommandSpec & Required<Pick<CommandSpec, "run">>;
 
 /** Runs the clients' commands of an entry on the rows, one at a time. */
@@ -40,6 +44,8 @@ export class CommandRunner {
     context.pages.isReplySelfContained = spec.isReplySelfContained === true;
     scripts.begin(false);
     const { args } = command;
+    // A handler parses all its arguments before it touches a row.
+    if (args.length > MANY_ARGUMENTS) context.meter.add(args.length * ARGUMENT_WORK_BYTES);
     const reply =
       spec.commandsIn === undefined ? spec.run(context, slot, args) : this.transactions.run(spec.run, slot, args);
     if (this.transactions.isWithin) return reply;

@@ -23,6 +23,7 @@ import {
   type UnlinkedPage,
 } from "../../storage/btree/index.ts";
 import type { Keyspace, RowNeed } from "../../storage/store/index.ts";
+import type { WorkMeter } from "../admission/index.ts";
 import type { CollectionPages } from "../commands/index.ts";
 import { RecentPages } from "./recent-pages.ts";
 
@@ -69,6 +70,7 @@ export interface PageBudget {
   takePage(name: Uint8Array, bytes: number): boolean;
   charge(bytes: number): boolean;
   missPage(need: RowNeed): void;
+  readonly meter: WorkMeter;
   /** The rows that the command has missed. If there are any, it restarts, and this run's charges are discarded. */
   readonly missing: readonly RowNeed[];
   /** How many more bytes of values the command may hold in memory. */
@@ -120,6 +122,10 @@ export class ShardPages implements CollectionPages {
     this.#nextValueId = input.u64();
     this.#seeds = [input.u32(), input.u32()];
     while (input.remaining > 0) this.#queues.set(input.u16(), { first: input.u64(), next: input.u64() });
+  }
+
+  get meter(): WorkMeter {
+    return this.#budget.meter;
   }
 
   get paging(): Paging {
@@ -261,6 +267,7 @@ export class ShardPages implements CollectionPages {
   }
 
   putPage(slot: Slot, valueId: number, page: number, bytes: Uint8Array | null): void {
+    this.meter.add(bytes?.length ?? 0);
     this.#recent.forget();
     this.#keyspace.putPage(slot, this.#pageName(valueId, page), bytes);
     this.consumeId(valueId);

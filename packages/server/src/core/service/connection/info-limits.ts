@@ -1,5 +1,4 @@
 import {
-  COMMAND_VALUES_BYTES_MAX,
   CONNECTION_OUTPUT_BYTES_MAX,
   ENTRY_COST_MAX,
   FORWARDS_INFLIGHT_MAX,
@@ -13,6 +12,7 @@ import {
   WAITING_REQUESTS_MAX,
 } from "../../base/index.ts";
 import { INLINE_BYTES_MAX } from "../../execution/resp/index.ts";
+import { COMMAND_LIMITS } from "../../execution/state-machine/index.ts";
 import { CONNECTIONS_MAX } from "../admin/index.ts";
 import { CONNECTION_INFLIGHT_MAX, CONNECTIONS_INFLIGHT_MAX } from "./command-intake.ts";
 import { WAIT_MS_MAX } from "./handlers/index.ts";
@@ -27,7 +27,7 @@ export const infoLimits: Readonly<Record<string, number>> = {
   limit_value_bytes: REQUEST_LIMITS.argumentBytesMax,
   limit_command_arguments: REQUEST_LIMITS.argumentsMax,
   limit_command_bytes: REQUEST_LIMITS.commandBytesMax,
-  limit_command_values_bytes: COMMAND_VALUES_BYTES_MAX,
+  limit_command_values_bytes: COMMAND_LIMITS.valuesBytesMax,
   limit_entry_weight_bytes: ENTRY_COST_MAX,
   limit_inline_bytes: INLINE_BYTES_MAX,
   limit_input_backlog_bytes: BACKLOG_BYTES_MAX,

@@ -23,6 +23,8 @@ export interface PageStore {
   readonly paging: Paging;
   /** Charges the command for work. Returns false if it has exceeded its limits. */
   charge(bytes: number): boolean;
+  /** Receives work that is not charged, so that the node notices a long command. */
+  readonly meter?: { add(bytes: number): void } | undefined;
   /** Returns undefined, and queues the page for fetching, if the page is not in memory. */
   page(slot: Slot, valueId: number, page: number): Uint8Array | undefined;
   /** See `PagesAhead.peek`. */
@@ -145,6 +147,7 @@ export class ValuePages {
     const changed = this.#changes?.get(number);
     if (changed !== undefined) {
       assert(changed !== null, "a page that is deleted belongs to no tree");
+      this.#store.meter?.add(changed.length);
       return changed;
     }
     return this.#stored(number) ?? this.missing();
@@ -200,6 +203,7 @@ export class ValuePages {
   }
 
   #change(number: number, page: Uint8Array | null): void {
+    this.#store.meter?.add(page?.length ?? 0);
     if (this.edits.length > 0) this.forgetEdits(number);
     if (this.#changes === undefined) this.#changes = new Map();
     this.#changes.set(number, page);
