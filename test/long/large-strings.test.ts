@@ -2,7 +2,7 @@ import { createHash, randomBytes } from "node:crypto";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { RespError, type RespValue } from "@sherd/client";
+import { RespConnection, RespError, type RespValue } from "@sherd/client";
 import { sherd } from "@sherd/testkit";
 import { expect, onTestFinished, test } from "vitest";
 import { TestCluster } from "../harness/cluster.ts";
@@ -18,9 +18,11 @@ const ARGS = (): string[] => ["--memory-mib", "4096"];
 type Call = (...args: readonly (string | number | Uint8Array)[]) => Promise<RespValue>;
 
 function callerOf(cluster: TestCluster): Call {
-  const nodes = cluster.forwarders();
+  const { host, respPort: port } = cluster.node("node-1");
+  const connection = new RespConnection({ host, port, connectTimeoutMs: TIMEOUT_MS, replyTimeoutMs: TIMEOUT_MS });
+  onTestFinished(() => connection.destroy());
   return async (...args) => {
-    const reply = await nodes.call(args.map((arg) => (typeof arg === "number" ? String(arg) : arg)));
+    const reply = await connection.call(args.map((arg) => (typeof arg === "number" ? String(arg) : arg)));
     if (reply instanceof RespError) throw new Error(`${String(args[0])}: ${reply.message}`);
     return reply;
   };

@@ -41,7 +41,7 @@ export const valueBugs: readonly Bug[] = [
     make: () => stringEditLost,
     profile: "calm",
     commandNames: STRINGS,
-    foundBySeed: 1n,
+    foundBySeed: 3n,
   },
   {
     name: "string-map-forgotten",
@@ -49,7 +49,7 @@ export const valueBugs: readonly Bug[] = [
     make: () => stringMapForgotten,
     profile: "crashes",
     commandNames: STRINGS,
-    foundBySeed: 1n,
+    foundBySeed: 3n,
   },
   {
     name: "hash-seed-per-process",
