@@ -33,6 +33,11 @@ const digest = (bytes: RespValue | undefined): string =>
     .update(bytes as Uint8Array)
     .digest("hex");
 
+async function succeeds(...args: readonly string[]): Promise<void> {
+  const { code, output } = await sherd(...args);
+  expect(code, output).toBe(0);
+}
+
 async function restart(cluster: TestCluster): Promise<Call> {
   for (const { name } of cluster.file.nodes) await cluster.terminate(name);
   await cluster.startAll();
@@ -105,9 +110,9 @@ test("large strings and elements survive export, import and a restart", { timeou
   const directory = mkdtempSync(join(tmpdir(), "sherd-strings-"));
   onTestFinished(() => rmSync(directory, { recursive: true }));
   const [file, port] = [join(directory, "keys.jsonl"), String(cluster.node("node-1").respPort)];
-  expect(await sherd("export", file, "--port", port)).toMatchObject({ code: 0 });
+  await succeeds("export", file, "--port", port);
   await call("FLUSHALL");
-  expect(await sherd("import", file, "--port", port)).toMatchObject({ code: 0 });
+  await succeeds("import", file, "--port", port);
 
   call = await restart(cluster);
   expect(await call("DBSIZE")).toBe(6);

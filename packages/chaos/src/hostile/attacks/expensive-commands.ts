@@ -57,7 +57,7 @@ const expensiveCommands: Attack = {
 const EXPENSIVE_READS: readonly (readonly Command[])[] = [
   [["LCS", key("short"), key("short"), "LEN"]],
   [["BITCOUNT", key("large")]],
-  [["BITPOS", key("large"), "1"]],
+  [["BITPOS", key("large"), "0"]],
   [["MULTI"], ...repeated(17, ["BITCOUNT", key("large")]), ["EXEC"]],
 ];
 
@@ -69,7 +69,8 @@ const expensiveReads: Attack = {
   async run(context, tally) {
     const { host, respPort } = context.target;
     await put(context, key("short"), Buffer.alloc(1_440, 1), tally);
-    await put(context, key("large"), Buffer.alloc(VALUE_BYTES_MAX), tally);
+    // Zeros would not be stored, and so would cost nothing to scan.
+    await put(context, key("large"), Buffer.alloc(VALUE_BYTES_MAX, 0xff), tally);
     const sockets = Array.from({ length: times(context, 100) }, () => new RawSocket(host, respPort));
     await runConcurrently(sockets.length, sockets.length, async (n) => {
       const socket = sockets[n] as RawSocket;

@@ -1,15 +1,17 @@
 import { expect, test } from "vitest";
 import {
   LEVEL_2,
+  LEVEL_2_REQUEST_LIMITS,
   LEVEL_3,
   latin1Bytes,
   REPLY_BYTES_MAX,
+  REQUEST_LIMITS,
   STRING_BYTES_MAX,
   slot,
   VALUE_BYTES_MAX,
 } from "../../base/index.ts";
 import type { RowKind } from "../../storage/store/index.ts";
-import { type CommandSpec, commandByName, levelOf, NOT_RESIDENT, type Reply } from "./index.ts";
+import { type CommandSpec, commandByName, levelOf, NOT_RESIDENT, type Reply, validateCommand } from "./index.ts";
 import { Rows } from "./testing/rows.ts";
 
 const NOW_MS = 1_700_000_000_000;
@@ -160,6 +162,15 @@ test.each([
 ])("%s needs format level %i", (line, level) => {
   const [name, ...args] = line.split(" ").map(latin1Bytes);
   expect(levelOf(commandByName(name as Uint8Array) as CommandSpec, slot(0), args)).toBe(level);
+});
+
+test("until the cluster is at level 3, a client gets the errors of level 2", () => {
+  const [name, ...args] = ["setrange", "k", String(VALUE_BYTES_MAX), "v"].map(latin1Bytes);
+  const spec = commandByName(name as Uint8Array) as CommandSpec;
+  expect(validateCommand(spec, args, undefined, LEVEL_3, REQUEST_LIMITS)).toBeTypeOf("number");
+  expect(validateCommand(spec, args, undefined, LEVEL_3, LEVEL_2_REQUEST_LIMITS)).toMatchObject({
+    text: `string exceeds maximum allowed size (${VALUE_BYTES_MAX} bytes)`,
+  });
 });
 
 test("below level 3, a value grows to its limit and not beyond; a rejected command changes nothing", () => {

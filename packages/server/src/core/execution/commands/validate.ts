@@ -3,8 +3,10 @@ import {
   hashSlotOf,
   inAnySlots,
   KEY_BYTES_MAX,
+  LEVEL_2_REQUEST_LIMITS,
   LEVEL_3,
   type Level,
+  type RequestLimits,
   requestLimitsAt,
   type Slot,
   slot as toSlot,
@@ -92,13 +94,15 @@ function slotOfAll(
 
 /**
  * Runs the command's own argument check for the given format level, and returns its error, if any. Without a level, it
- * accepts what any level accepts.
+ * accepts what any level accepts. `limits` are those of the cluster, which may not have reached the level yet.
  */
 export function checkArguments(
   spec: CommandSpec,
   args: readonly Uint8Array[],
   level: Level | undefined,
+  limits?: RequestLimits,
 ): Reply | undefined {
+  if (limits === LEVEL_2_REQUEST_LIMITS && spec.checkBelowLevel3 !== undefined) return spec.checkBelowLevel3(args);
   if (level === undefined) return spec.check?.(args);
   return ((level >= LEVEL_3 ? spec.checkFromLevel3 : spec.checkBelowLevel3) ?? spec.check)?.(args);
 }
@@ -115,11 +119,12 @@ export function validateCommand(
   args: readonly Uint8Array[],
   shardOf?: ShardOf,
   level?: Level,
-  keyBytesMax: number = level === undefined ? KEY_BYTES_MAX : requestLimitsAt(level).keyBytesMax,
+  limits: RequestLimits | undefined = level === undefined ? undefined : requestLimitsAt(level),
 ): Slot | Reply {
   if (!arityFits(spec, args.length)) return wrongArity(spec.name);
-  const refusal = checkArguments(spec, args, level);
+  const refusal = checkArguments(spec, args, level, limits);
   if (refusal !== undefined) return refusal;
+  const keyBytesMax = limits?.keyBytesMax ?? KEY_BYTES_MAX;
   return spec.keysIn === undefined
     ? slotOfAll(args, spec.keys, shardOf, keyBytesMax)
     : slotOfAll(spec.keysIn(args), ALL_ARGUMENTS, shardOf, keyBytesMax);

@@ -173,7 +173,7 @@ test.each([
   ["rows that it looks for", `exec ${Array(9).fill("strlen n").join(" ; ")} ; set d 1`, /SHERD_TRANSACTION_TOO_COSTLY/],
   [
     "bytes that it writes",
-    `exec ${Array(8).fill(`set d ${large}`).join(" ; ")} ; set d 1`,
+    `exec ${Array(12).fill(`set d ${large}`).join(" ; ")} ; set d 1`,
     /SHERD_TRANSACTION_TOO_COSTLY/,
   ],
 ])("a command with too many %s is refused without effect, whether they were in memory or not", (_, line, refusal) => {

@@ -14,7 +14,8 @@ function add(builder: BatchBuilder, line: string): void {
       monotonicMs: () => 1,
       wallMs: () => 1,
     },
-    3,
+    // From level 3 on, a write at a large offset creates no large value.
+    2,
   );
 }
 

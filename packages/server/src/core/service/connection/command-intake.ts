@@ -337,7 +337,7 @@ export class CommandIntake {
 
   /** Handles SHERD.OPEN and SHERD.CLOSE. A session is stored in a shard, so both are writes to that shard. */
   #changeSession(spec: CommandSpec, args: readonly Uint8Array[]): boolean {
-    const slot = validateCommand(spec, args, undefined, LEVEL_NEWEST, this.#node.requestLimits.keyBytesMax);
+    const slot = validateCommand(spec, args, undefined, LEVEL_NEWEST, this.#node.requestLimits);
     if (typeof slot !== "number") return this.#reject(spec, args, slot);
     const group = this.#node.shardOf(slot);
     if (group === undefined) return this.#reject(spec, args, SLOT_NOT_SERVED);

@@ -144,7 +144,7 @@ export class Dispatcher {
     database: number,
     shardOf: ShardOf | undefined,
   ): Slot | Reply {
-    const slot = validateCommand(spec, args, shardOf, LEVEL_NEWEST, this.#node.requestLimits.keyBytesMax);
+    const slot = validateCommand(spec, args, shardOf, LEVEL_NEWEST, this.#node.requestLimits);
     return typeof slot === "number" && database !== 0 ? inDatabase(database, slot) : slot;
   }
 

@@ -74,13 +74,7 @@ function partsOf(spec: CommandSpec, args: readonly Uint8Array[], node: NodeApi):
     part.positions.push(position);
   }
   for (const part of parts.values()) {
-    const admitted = validateCommand(
-      spec,
-      part.args,
-      (slot) => node.shardOf(slot),
-      undefined,
-      node.requestLimits.keyBytesMax,
-    );
+    const admitted = validateCommand(spec, part.args, (slot) => node.shardOf(slot), undefined, node.requestLimits);
     if (typeof admitted !== "number") return admitted;
     part.slot = admitted;
   }

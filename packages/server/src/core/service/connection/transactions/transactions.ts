@@ -208,7 +208,7 @@ export class Transactions implements HeldTransaction {
 
   #queueForShard(multi: Multi, spec: CommandSpec, args: readonly Uint8Array[]): Reply | undefined {
     // As in Redis, invalid arguments fail only this command, at EXEC. The other commands still run.
-    const refused = checkArguments(spec, args, LEVEL_NEWEST);
+    const refused = checkArguments(spec, args, LEVEL_NEWEST, this.#shared.node.requestLimits);
     if (refused !== undefined) return this.#queueInvalid(multi, spec, args, refused);
     const { node, dispatcher } = this.#shared;
     const { redirect, stale, user } = this.#client;
