@@ -196,7 +196,7 @@ test("a leader refuses a client's command at once, and a session's command by pr
 
 test("a write that older replicas would stop at waits for the shard's level, also within a transaction; a read does not", () => {
   const newer: CommandSpec = { ...SET, level: LEVEL_NEWEST };
-  const exec: CommandSpec = { ...transactions.write, commandsIn: () => [{ spec: newer, args: [] }] };
+  const exec: CommandSpec = { ...transactions.write, commandsIn: () => [{ spec: newer, args: client("new").args }] };
   replica!.level = LEVEL_NEWEST - 1;
   route(client("known"));
   route(client("new", newer));
