@@ -16,6 +16,7 @@ import {
   Recorder,
   readKeys,
   shardSlots,
+  TransactionWorkers,
   Worker,
   type Workload,
 } from "./workload/index.ts";
@@ -53,6 +54,7 @@ export class ChaosRun {
   #faults: FaultInjector | undefined;
   #gaps: Gaps | undefined;
   #workers: Worker[] = [];
+  #transactions: TransactionWorkers | undefined;
   #loops: Promise<void>[] = [];
 
   /** `fail` aborts the run with an error, and `failed` signals that this has happened. */
@@ -169,6 +171,7 @@ export class ChaosRun {
     await this.#hooks.until;
     gaps.end(this.recorder.nowMs);
     for (const worker of this.#workers) worker.stop();
+    this.#transactions?.stop();
     await this.#within(Promise.all(this.#loops), CLIENTS_STOP_MS_MAX, () => {
       const open = this.recorder.open.map((operation) => `\n  ${describe(operation)} of ${operation.key}`);
       const what = `${open.length} requests have no reply ${CLIENTS_STOP_MS_MAX} ms after the last was sent:${open.join("")}`;
@@ -186,7 +189,7 @@ export class ChaosRun {
     ];
     const over = new AbortController();
     try {
-      const reading = readKeys(this.recorder, callers, over.signal);
+      const reading = Promise.all([readKeys(this.recorder, callers, over.signal), this.#transactions?.verify()]);
       await this.#within(reading, FINAL_READS_MS_MAX, () => {
         return new Violation("the cluster recovers", `not every key was read in ${FINAL_READS_MS_MAX} ms`);
       });
@@ -194,6 +197,11 @@ export class ChaosRun {
       over.abort();
       for (const caller of callers) caller.close();
     }
+  }
+
+  /** Throws a `Violation` unless the history of the requests over several shards is strictly serializable. */
+  checkTransactions(): void {
+    this.#transactions?.check();
   }
 
   async stopNodes(): Promise<void> {
@@ -206,6 +214,7 @@ export class ChaosRun {
    */
   async clean(keep: boolean, broken: readonly BrokenHistory[]): Promise<string | undefined> {
     for (const worker of this.#workers) worker.close();
+    this.#transactions?.close();
     await this.#nodes?.close();
     const environment = await this.#preparing;
     const cluster = this.#cluster;
@@ -253,10 +262,11 @@ export class ChaosRun {
         workload,
       );
       this.#workers.push(worker);
-      const loop = worker.run();
-      loop.catch((error: unknown) => this.#fail(error as Error));
-      this.#loops.push(loop);
+      this.#loops.push(worker.run());
     }
+    this.#transactions = new TransactionWorkers(workload, this.#random.stream("transactions"));
+    this.#loops.push(this.#transactions.run());
+    for (const loop of this.#loops) loop.catch((error: unknown) => this.#fail(error as Error));
   }
 
   #caller(at: number, nodes: NodeSupervisor, random: Random): Caller {

@@ -53,6 +53,7 @@ export async function runChaos(options: ChaosOptions, hooks: ChaosHooks): Promis
     await run.stopNodes();
     hooks.print(`checking ${run.recorder.operations} operations`);
     verdicts = checkHistories(run.recorder);
+    run.checkTransactions();
   };
   try {
     await orFailed(runPhases(), failed.signal);

@@ -34,6 +34,10 @@ export interface Profile {
   readonly clients: number;
   /** The number of clients that retry their writes. */
   readonly repeaters: number;
+  /** The run has the workloads over several shards. */
+  readonly transactions: boolean;
+  /** If the run has those workloads, its cluster starts at the newest format level. They wait for any upgrade to end. */
+  readonly startsNew: boolean;
   readonly hotKeys: number;
   readonly wideKeys: number;
   readonly longValueBytes: number;
@@ -58,6 +62,7 @@ export function drawProfile(random: Random, name = "default"): Profile {
   const faults = members ? kind.faults.filter((fault) => WITH_MEMBERS.includes(fault)) : kind.faults;
   const { share = 0, count = 0 } = kind.repeaters ?? {};
   const repeaters = random.stream("repeaters").chance(share) ? count : 0;
+  const transactions = random.stream("transactions").chance(kind.transactions ?? 1 / 3);
   const limits = random.stream("limits");
   const calm = kind.faults.length === 0;
   const profile: Profile = {
@@ -75,8 +80,11 @@ export function drawProfile(random: Random, name = "default"): Profile {
     diskWriteMs: random.chance(0.3) ? [2, 30] : [0.1, 1],
     engine: random.stream("engine").chance(kind.leveldb) ? "leveldb" : "memory",
     engineMs: random.chance(0.3) ? [0.1, 120] : [0.02, 1.5],
-    clients: 3 + random.below(8),
+    // A profile for the workloads over several shards leaves most of its steps to them.
+    clients: 3 + random.below(kind.transactions === 1 ? 1 : 8),
     repeaters,
+    transactions,
+    startsNew: random.stream("starts new").chance(0.7),
     hotKeys: 1 + random.below(6),
     wideKeys: 50 + random.below(300),
     // All writes that the clients can have in flight together must fit into the smallest WAL frame.

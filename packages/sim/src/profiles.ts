@@ -34,6 +34,8 @@ export interface ProfileKind {
   readonly tight?: true;
   /** The disks of a majority may be corrupted. */
   readonly beyondBudget?: true;
+  /** The share of runs with the workloads over several shards. Defaults to a third. */
+  readonly transactions?: number;
   /** Clients that retry a write until they know its outcome: the share of runs that have them, and their number. */
   readonly repeaters?: { readonly share: number; readonly count: number };
 }
@@ -55,7 +57,8 @@ export const PROFILES: Readonly<Record<string, ProfileKind>> = {
     leveldb: 0.5,
     members: 0.3,
     rivals: true,
-    targeted: { "answers lost": 0.7, "restart to lead": 0.7 },
+    targeted: { "answers lost": 0.7, "restart to lead": 0.7, "at a batch's step": 0.4 },
+    transactions: 0.6,
     repeaters: { share: 0.7, count: 1 },
   },
   calm: { what: "no faults", faults: [], share: 0, network: "good", leveldb: 0.5 },
@@ -116,6 +119,16 @@ export const PROFILES: Readonly<Record<string, ProfileKind>> = {
     network: "any",
     leveldb: 0.5,
     repeaters: { share: 1, count: 3 },
+  },
+  transactions: {
+    what: "requests over several shards, with faults at each step of their commit, clock skew and full disks",
+    faults: [...CLOCK_FAULTS, "disk full", "disk slow", "crash", "cut", "slow link", "transfer leader"],
+    share: 0.5,
+    network: "any",
+    leveldb: 0.3,
+    everyMs: [1_000, 6_000],
+    targeted: { "at a batch's step": 1 },
+    transactions: 1,
   },
   members: {
     what: "nodes that join, leave, fail permanently and lose rows, with crashes and unreliable links",

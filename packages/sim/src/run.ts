@@ -1,6 +1,5 @@
-import { crc32, type GroupId, LEVEL_1, LEVEL_NEWEST, observeMarks, slot } from "sherd/core/base";
+import { type GroupId, LEVEL_1, LEVEL_NEWEST, observeMarks, slot } from "sherd/core/base";
 import { type ClusterMap, coordinatorOf, NEW_MARKS, placementsOf } from "sherd/core/replication/cluster";
-import type { Keyspace, SnapshotReader } from "sherd/core/storage/store";
 import {
   checkAborts,
   checkCalm,
@@ -8,10 +7,8 @@ import {
   checkStaleReads,
   checkStream,
   checkSurveys,
-  compareStates,
   describe,
   type Operation,
-  type ReplicaState,
 } from "./checkers/index.ts";
 import { Cluster } from "./cluster.ts";
 import type { EngineKind } from "./engine/index.ts";
@@ -20,6 +17,7 @@ import { COPIES, Members } from "./members.ts";
 import type { Sabotage, SimHost } from "./node/index.ts";
 import { shardOf } from "./plan.ts";
 import { drawProfile, type Profile } from "./profile.ts";
+import { compareReplicas } from "./replica-states.ts";
 import { RollingUpgrade } from "./upgrade.ts";
 import {
   ATOMIC_KEYS,
@@ -33,6 +31,7 @@ import {
   STREAM_KEY,
   StreamClient,
   slotOf,
+  TransactionClients,
 } from "./workload/index.ts";
 import { type Coverage, Violation, World } from "./world/index.ts";
 
@@ -98,10 +97,11 @@ const isFinal = ({ client }: Operation): boolean => client === FINAL;
 
 /** Runs one seed, from the bootstrap of an empty cluster to the last check. */
 export function runSeed(options: RunOptions): RunResult {
-  const run = new Run(options);
+  const restore = options.sabotage?.patch?.();
   try {
-    return run.result();
+    return new Run(options).result();
   } finally {
+    restore?.();
     observeMarks(undefined);
   }
 }
@@ -116,6 +116,7 @@ class Run {
   readonly #recorder: Recorder;
   readonly #clients: ReturnType<typeof makeClients>;
   readonly #modelled: ModelledClients;
+  readonly #transactions: TransactionClients | undefined;
   readonly #faults: Faults;
   /** Undefined if the cluster starts at the newest format level. */
   readonly #upgrade: RollingUpgrade | undefined;
@@ -131,7 +132,10 @@ class Run {
     const { nodes, shards, sabotage, engine = this.#profile.engine } = options;
     const members = this.#profile.members && nodes === COPIES;
     // Runs with membership changes start at the newest format level.
-    const newMarks = members ? NEW_MARKS : RollingUpgrade.marksOf(this.#world.random);
+    const newMarks =
+      members || (this.#hasTransactions && this.#profile.startsNew)
+        ? NEW_MARKS
+        : RollingUpgrade.marksOf(this.#world.random);
     const spares = members ? SPARES : 0;
     this.#cluster = new Cluster(this.#world, { ...this.#profile, nodes, shards, spares, sabotage, engine, newMarks });
     this.#world.coverage.count(`run with engine: ${engine}`);
@@ -147,6 +151,7 @@ class Run {
       : undefined;
     this.#clients = makeClients(this.#world, this.#hosts, this.#recorder, {
       ...this.#profile,
+      transactions: this.#hasTransactions,
       commandNames: options.commandNames,
     });
     this.#modelled = new ModelledClients(this.#world, {
@@ -157,6 +162,7 @@ class Run {
       commandNames: options.commandNames,
       others: this.#clients,
     });
+    this.#transactions = this.#transactionClients();
     this.#faults = new Faults({
       world: this.#world,
       hosts: this.#hosts,
@@ -167,6 +173,18 @@ class Run {
       only: options.onlyFaults,
     });
     observeMarks((name) => this.#world.coverage.count(`${MARK}${name}`));
+  }
+
+  /** A run with a fixed command list has the workloads over several shards if the list includes MULTI. */
+  get #hasTransactions(): boolean {
+    return this.#options.commandNames?.includes("multi") ?? this.#profile.transactions;
+  }
+
+  #transactionClients(): TransactionClients | undefined {
+    const { sizes, calm } = this.#profile;
+    if (!this.#hasTransactions) return undefined;
+    const options = { isLimited: sizes.command !== undefined, isCalm: calm };
+    return new TransactionClients(this.#world, { ...options, hosts: this.#hosts, recorder: this.#recorder });
   }
 
   /** The members whose disks are intact. The other nodes need not be available, but must not serve wrong data. */
@@ -203,6 +221,7 @@ class Run {
     this.#cluster.start();
     for (const client of this.#clients) client.start();
     this.#modelled.start();
+    this.#transactions?.start();
     this.#faults.start();
     this.#upgrade?.start();
     this.#members?.start();
@@ -214,6 +233,7 @@ class Run {
     world.run(world.nowMs + SETTLE_MS);
     for (const client of this.#clients) client.stop();
     this.#modelled.stop();
+    this.#transactions?.stop();
     if (this.#faults.budget.budgetExceeded) return this.#checkHistories();
     if (this.#members !== undefined) this.#restartMembers(this.#members);
     this.#awaitService();
@@ -221,8 +241,12 @@ class Run {
     this.#awaitRebuilt();
     this.#readEverything();
     this.#modelled.finish(this.#intactHosts);
+    this.#transactions?.finish(this.#intactHosts);
+    this.#awaitUnlocked();
     this.#awaitEqualReplicas();
-    this.#checkReplicas();
+    compareReplicas(this.#intactHosts, (what, isRead) =>
+      this.#until("replicas can be read", world.nowMs, what, isRead),
+    );
     this.#surveyEverything();
     this.#readStream();
     this.#checkHistories();
@@ -390,6 +414,12 @@ class Run {
       .join(" ");
   }
 
+  #awaitUnlocked(): void {
+    this.#until("no shard keeps locks", this.#world.nowMs, "the end of the last batch", () =>
+      this.#intactHosts.every(({ node }) => [...(node?.replicas() ?? [])].every((one) => !one.stateMachine.heldBatch)),
+    );
+  }
+
   #awaitEqualReplicas(): void {
     this.#until("replicas catch up", this.#world.nowMs, "equal applied indexes", () => {
       const applied = new Map<GroupId, number>();
@@ -401,37 +431,6 @@ class Run {
         }),
       );
     });
-  }
-
-  #checkReplicas(): void {
-    const states: ReplicaState[] = [];
-    for (const host of this.#intactHosts) {
-      for (const keyspace of host.store?.keyspaces ?? []) {
-        // Time passes while a replica is read, so the next replica may have been removed meanwhile.
-        if (host.store?.keyspaces.includes(keyspace) === true) states.push(this.#stateOf(host, keyspace));
-      }
-    }
-    compareStates(states);
-  }
-
-  /** Computes a checksum of the replica's snapshot, which contains all rows, sessions and counts. */
-  #stateOf(host: SimHost, keyspace: Keyspace): ReplicaState {
-    let state: ReplicaState | undefined;
-    let digest = 0;
-    const read = (reader: SnapshotReader): void =>
-      reader.next((chunk) => {
-        if (chunk !== undefined) {
-          digest = crc32(chunk, digest);
-          read(reader);
-          return;
-        }
-        reader.close();
-        state = { node: host.name, group: keyspace.group, applied: reader.applied, digest };
-      });
-    host.process?.run(() => host.store?.openSnapshot(keyspace, read));
-    const since = this.#world.nowMs;
-    this.#until("replicas can be read", since, `the rows of group ${keyspace.group}`, () => state !== undefined);
-    return state as unknown as ReplicaState;
   }
 
   /** Returns the last operations of a history that began by the given moment. */
@@ -457,6 +456,7 @@ class Run {
       OTHER_KEYS,
     );
     checkStream(this.#recorder.stream);
+    this.#transactions?.check();
     for (const key of this.#recorder.keys) {
       if (this.#profile.calm) checkCalm(this.#recorder.of(key));
       checkAborts(this.#recorder.of(key));

@@ -8,8 +8,8 @@
  *
  * This folder does not choose or record commands.
  */
-export { type AttemptResult, type Caller, type Value } from "./caller.ts";
-export { ClusterCaller } from "./cluster-caller.ts";
+export { type AttemptResult, type Caller, classifyClientError, type Value } from "./caller.ts";
+export { ClusterCaller, CONNECT_TIMEOUT_MS } from "./cluster-caller.ts";
 export { ForwardedCaller } from "./forwarded.ts";
 export { ioredis } from "./ioredis.ts";
 export { routed } from "./routed.ts";

@@ -15,5 +15,6 @@ export { KeyPool } from "./key-pool.ts";
 export { readKeys } from "./read-keys.ts";
 export { Recorder } from "./recorder.ts";
 export { shardSlots } from "./shard-slots.ts";
+export { TransactionWorkers } from "./transaction-workers.ts";
 export { type BrokenHistory, checkHistories, type Verdicts } from "./verdict.ts";
 export { Worker, type Workload } from "./worker.ts";

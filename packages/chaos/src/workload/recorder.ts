@@ -59,6 +59,11 @@ export class Recorder {
     if (why !== undefined) add(this.#reasons, `${outcome}: ${why}`);
   }
 
+  /** Counts an event of a workload that keeps its own history. */
+  count(what: string): void {
+    add(this.#counts, what);
+  }
+
   /**
    * Interns a value that was read: returns the string that was written, so that a long value is held in memory once.
    */

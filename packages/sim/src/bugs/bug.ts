@@ -1,5 +1,6 @@
 import type { EngineKind } from "../engine/index.ts";
 import type { Sabotage } from "../node/index.ts";
+import { USUAL } from "./command-names.ts";
 
 /** A deliberate bug, which shows that the simulator detects this class of bug. */
 export interface Bug {
@@ -17,3 +18,7 @@ export interface Bug {
   /** The first seed that found the bug when the bug was written. */
   readonly foundBySeed: bigint;
 }
+
+export const engineOf = ({ engine }: Bug): EngineKind => engine ?? "memory";
+
+export const commandNamesOf = ({ commandNames }: Bug): readonly string[] => commandNames ?? USUAL;

@@ -1,9 +1,8 @@
-import type { EngineKind } from "../engine/index.ts";
 import { readQueuedTwice, slicedReadNotRestarted } from "./admission-bugs.ts";
 import { entryPositionLost, rejectedOnCacheMiss, versionOfEntry } from "./applying-bugs.ts";
 import { blockingReadBugs } from "./blocking-read-bugs.ts";
 import type { Bug } from "./bug.ts";
-import { USUAL } from "./command-names.ts";
+import { crossShardBugs } from "./cross-shard-bugs.ts";
 import { allDatabasesFlushed, slotOfFirstKey, swapsForgotten } from "./database-bugs.ts";
 import { expiryByLocalClock, getexByLocalClock } from "./expiry-bugs.ts";
 import { expiryIndexLost, scanSkips, ttlCountStale } from "./keyspace-bugs.ts";
@@ -488,13 +487,10 @@ export const bugs: readonly Bug[] = [
     foundBySeed: 1n,
   },
   ...blockingReadBugs,
+  ...crossShardBugs,
   ...memberBugs,
   ...modelBugs,
   ...retryBugs,
 ];
 
 export const bugByName = (name: string): Bug | undefined => bugs.find((bug) => bug.name === name);
-
-export const engineOf = ({ engine }: Bug): EngineKind => engine ?? "memory";
-
-export const commandNamesOf = ({ commandNames }: Bug): readonly string[] => commandNames ?? USUAL;

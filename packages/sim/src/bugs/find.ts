@@ -1,6 +1,5 @@
 import { type RunOptions, type RunResult, runSeed } from "../run.ts";
-import type { Bug } from "./bug.ts";
-import { commandNamesOf, engineOf } from "./bugs.ts";
+import { type Bug, commandNamesOf, engineOf } from "./bug.ts";
 
 /** The size of the runs that search for bugs. Larger runs would find most bugs with the first seed. */
 const RUN = { steps: 1_000, nodes: 3, shards: 2 } as const;

@@ -14,7 +14,7 @@ import type { Node } from "sherd/core/node";
 import { type ConfState, type Entry, type GroupStart, type Ready, Role } from "sherd/core/raft";
 import type { ClusterMap } from "sherd/core/replication/cluster";
 import type { Log } from "sherd/core/storage/wal";
-import { type NodeWatcher, PLACES, type Place, type RowChange } from "../node/index.ts";
+import { type NodeWatcher, PLACES, type Place, REFERRED, type RowChange } from "../node/index.ts";
 import { Violation, type World } from "../world/index.ts";
 import { ConfigurationHistory, NodeConfigurations } from "./configurations.ts";
 import { Durability } from "./durability.ts";
@@ -72,7 +72,10 @@ export class Agreement {
     this.#agree(this.#entries, "committed entries match", place, { by, what });
     this.configurations.committed(group, entry);
     if (group === META_GROUP) return;
-    for (const flush of this.sessions.committed(group, entry)) this.rows.flushed(group, flush);
+    const { flushes, batches, hasUncertainSwap } = this.sessions.committed(group, entry);
+    if (hasUncertainSwap) this.rows.stopComparing(group);
+    for (const flush of flushes) this.rows.flushed(group, flush);
+    for (const batch of batches) this.rows.record(group, batch.place, batch.rows);
     if (!isNew) return;
     for (const { sender, isPipelined } of this.sessions.retriesIn(group, entry.index)) {
       this.#world.coverage.count(`retry after a lost reply: ${sender} session${isPipelined ? ", pipelined" : ""}`);
@@ -256,7 +259,17 @@ class Watcher implements NodeWatcher {
     const { group, place, level, commands } = step;
     this.#applying = undefined;
     if (level === LEVEL_1) this.#agreement.sessions.appliedEntry(group, place / PLACES, commands, this.#name);
-    else this.#agreement.sessions.applied(group, place, commands[0] as string, this.#name, this.#last.get(group));
+    else {
+      const isReferred = step.effects.endsWith(` ${REFERRED}; `);
+      this.#agreement.sessions.applied(
+        group,
+        place,
+        commands[0] as string,
+        this.#name,
+        this.#last.get(group),
+        isReferred,
+      );
+    }
     if (!this.#jumping.has(group)) this.#last.set(group, place);
     this.#agreement.effects(group, place, step.effects, this.#name);
     this.#agreement.rows.applied(group, place, step.changes);

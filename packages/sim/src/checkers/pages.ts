@@ -1,5 +1,5 @@
 import { ByteReader } from "sherd/core/base";
-import { idOf, pagesBelow, type UnlinkedPage, valuePages } from "sherd/core/storage/btree";
+import { FIRST_COORDINATOR_VALUE_ID, idOf, pagesBelow, type UnlinkedPage, valuePages } from "sherd/core/storage/btree";
 import { Violation } from "../world/index.ts";
 
 /** The name of an item of the garbage collection queue has 8 bytes. That of a page has 10. */
@@ -54,9 +54,11 @@ export class StoredPages {
   check(where: string): void {
     const broken = (detail: string): Violation =>
       new Violation("every page belongs to exactly one value", `${where}: ${detail}`);
+    if (this.nextId > FIRST_COORDINATOR_VALUE_ID) throw broken("the shard allocates the coordinator's value ids");
     for (const [id, keys] of this.#keysById) {
       if (keys.length > 1) throw broken(`the keys ${keys.join(" and ")} have the value id ${id}`);
-      if (id >= this.nextId) throw broken(`key ${keys[0]} has the value id ${id}, which will be given out again`);
+      if (id >= this.nextId && id < FIRST_COORDINATOR_VALUE_ID)
+        throw broken(`key ${keys[0]} has the value id ${id}, which will be given out again`);
     }
     const reached = new Map<string, string>();
     for (const { name, slot, id, roots } of this.#owners) {

@@ -92,6 +92,8 @@ export class AppliedRows {
   /** The FLUSHALL and FLUSHDB commands of each group. */
   readonly #flushes: Map<GroupId, Flush[]> = new Map();
 
+  readonly #unknown: Set<GroupId> = new Set();
+
   constructor(checksum: (bytes: Uint8Array) => number) {
     this.#checksum = checksum;
   }
@@ -100,6 +102,11 @@ export class AppliedRows {
   applied(group: GroupId, place: Place, changes: readonly RowChange[]): void {
     if (place <= (this.#highest.get(group) ?? 0)) return;
     this.#highest.set(group, place);
+    this.record(group, place, changes);
+  }
+
+  /** Records the changes of one position. Those of a cross-shard batch are known before earlier commands are applied. */
+  record(group: GroupId, place: Place, changes: readonly RowChange[]): void {
     let keys = this.#versions.get(group);
     if (keys === undefined) {
       keys = new Map();
@@ -109,7 +116,7 @@ export class AppliedRows {
       const name = `${slot} ${key}`;
       const versions = keys.get(name);
       if (versions === undefined) keys.set(name, [{ place, row }]);
-      else versions.push({ place, row });
+      else versions.splice(versions.findLastIndex((version) => version.place <= place) + 1, 0, { place, row });
     }
   }
 
@@ -119,10 +126,16 @@ export class AppliedRows {
     else flushes.push(flush);
   }
 
-  /** Returns the position of the last FLUSHALL or FLUSHDB of the row's database before `end`, or 0. */
-  #flushedBefore(end: Place, group: GroupId, name: string): Place {
+  /** From now on, only the group's counts, indexes and pages are checked. */
+  stopComparing(group: GroupId): void {
+    this.#unknown.add(group);
+  }
+
+  /** Returns the position of the last FLUSHALL or FLUSHDB of the row's database before `end`, or 0. A flush that may have been refused counts only if the row is gone. */
+  #flushedBefore(end: Place, group: GroupId, name: string, isGone: boolean): Place {
     const own = databaseOf(Number.parseInt(name, 10) as Slot);
-    const isOf = ({ place, database = own }: Flush): boolean => place < end && database === own;
+    const isOf = ({ place, database = own, mayBeRefused = false }: Flush): boolean =>
+      place < end && database === own && (isGone || !mayBeRefused);
     return this.#flushes.get(group)?.findLast(isOf)?.place ?? 0;
   }
 
@@ -138,8 +151,9 @@ export class AppliedRows {
       const end = (applied + 1) * PLACES + done;
       checkDerived(where, keyspace);
       keyspace.pages.check(where);
+      if (this.#unknown.has(group)) continue;
       for (const [name, versions] of this.#versions.get(group) ?? []) {
-        const flushed = this.#flushedBefore(end, group, name);
+        const flushed = this.#flushedBefore(end, group, name, !rows.has(name));
         const last = versions.findLast(({ place }) => place < end);
         const expected = last === undefined || last.place < flushed ? undefined : last.row;
         const found = rows.get(name);

@@ -5,17 +5,21 @@ import {
   CLIENT_SESSION_LIMITS,
   type ClientSessionLimits,
   type CommandOrigin,
+  type CommandView,
   decodeSessionNumber,
   EntryDecoder,
+  NO_CHAIN,
   NO_SESSION,
   Opcode,
+  PREPARE_CODEC,
   SESSION_LIMITS,
   type SessionLimits,
 } from "sherd/core/execution/state-machine";
 import { BOOTSTRAP, type Entry, EntryKind } from "sherd/core/raft";
-import { PLACES, type Place } from "../node/index.ts";
+import { PLACES, type Place, type RowChange } from "../node/index.ts";
 import { Violation } from "../world/index.ts";
 import { ClientSessionModel } from "./client-sessions.ts";
+import { rowsOf, TwoPhaseModel } from "./two-phase.ts";
 
 /** A minimal model of a node's session, without encoded replies, rows or an LRU list. */
 interface Session {
@@ -26,9 +30,24 @@ interface Session {
   usedMs: number;
 }
 
-interface Effective {
+/** A client command in an entry. */
+interface Logged {
   readonly position: number;
   readonly name: string;
+  /** The model of its session lets the command run. */
+  readonly isDue: boolean;
+  readonly chain: number;
+  /** The session and sequence number, if the session is a client's own. */
+  readonly number: string | undefined;
+}
+
+/** What an entry changes without running a client command. */
+export interface EntryChanges {
+  readonly flushes: Flush[];
+  /** A SWAPDB may have been refused, so the model no longer knows the store's numbers of the databases. */
+  hasUncertainSwap: boolean;
+  /** The rows of the cross-shard batches that the entry finishes. */
+  readonly batches: { readonly place: Place; readonly rows: readonly RowChange[] }[];
 }
 
 /** A command that had taken effect and was committed again, because its sender did not get the reply. */
@@ -44,8 +63,14 @@ interface Group {
   readonly limits: SessionLimits;
   readonly sessions: Map<number, Session>;
   readonly clients: ClientSessionModel;
-  /** The commands of each entry that take effect, in order, by entry index. */
-  readonly effective: Map<number, readonly Effective[]>;
+  /** The client commands of each entry, in order, by entry index. */
+  readonly commands: Map<number, readonly Logged[]>;
+  /** The chains of the commands that were referred to the coordinator. */
+  readonly referred: Set<number>;
+  /** Where each number of a client's session has run. */
+  readonly places: Map<string, Place>;
+  /** A batch of the coordinator has used clients' sessions here, which changes them in ways that the log does not show. */
+  sharesSessions: boolean;
   /** The index at which each command took effect, by session and sequence number. */
   readonly firstIndexes: Map<string, number>;
   /** The retries in each entry, by entry index. */
@@ -60,9 +85,12 @@ interface Group {
  * Checks exactly-once execution in sessions. A model of the sessions derives from the log entries alone which commands
  * take effect. Every replica must run exactly those, whenever it applies the entry, and also after a restart or a
  * snapshot. So no (session, sequence) pair takes effect twice, and all replicas agree on where it does.
+ *
+ * Whether a shard refers a command to the coordinator depends on its rows, so the model learns that from the replicas.
  */
 export class SessionTable {
   readonly #groups: Map<GroupId, Group> = new Map();
+  readonly #twoPhase: TwoPhaseModel = new TwoPhaseModel();
   readonly #limits: SessionLimits;
   readonly #clientLimits: ClientSessionLimits;
 
@@ -71,18 +99,24 @@ export class SessionTable {
     this.#clientLimits = clientLimits;
   }
 
-  /**
-   * Records a committed entry and returns its FLUSHALL and FLUSHDB commands. Any entry other than the group's next one
-   * was already reported by another replica, and is ignored.
-   */
-  committed(group: GroupId, entry: Entry): readonly Flush[] {
+  /** Records a committed entry. Any entry other than the group's next one was already reported, and is ignored. */
+  committed(group: GroupId, entry: Entry): EntryChanges {
     const state = this.#groupOf(group);
-    if (entry.index !== state.next) return [];
+    const changes: EntryChanges = { flushes: [], batches: [], hasUncertainSwap: false };
+    if (entry.index !== state.next) return changes;
     state.next += 1;
-    if (entry.kind !== EntryKind.normal || entry.data.length === 0) return [];
-    const { commands, flushes } = effective(state, entry);
-    state.effective.set(entry.index, commands);
-    return flushes;
+    if (entry.kind !== EntryKind.normal || entry.data.length === 0) return changes;
+    const commands = commandsOf(state, entry, (command, place) => {
+      runOperation(state, command, place, changes, this.#twoPhase.mayHoldLocks(group));
+      state.sharesSessions ||= hasClientReplies(command);
+      const batch = this.#twoPhase.committed(group, entry.term, command);
+      if (batch === undefined) return;
+      for (const database of batch.flushes) changes.flushes.push({ place, database: state.databases[database] });
+      changes.batches.push({ place, rows: rowsOf(batch, place, state.databases) });
+      for (const pair of batch.swaps) swap(state.databases, ...pair);
+    });
+    state.commands.set(entry.index, commands);
+    return changes;
   }
 
   /** The retries in a committed entry. */
@@ -92,23 +126,35 @@ export class SessionTable {
 
   /** Checks the commands that a replica ran, in order, for an entry of format level 1. */
   appliedEntry(group: GroupId, index: number, commands: readonly string[], by: string): void {
-    const due = this.#groupOf(group).effective.get(index);
+    const due = this.#groupOf(group)
+      .commands.get(index)
+      ?.filter(({ isDue }) => isDue);
     if (due !== undefined && due.map(({ name }) => name).join() !== commands.join()) {
       throw broken(group, index, by, commands.join(), due);
     }
   }
 
   /** Checks one command that a replica ran. `before` is the position of the previous command of its process, if any. */
-  applied(group: GroupId, place: Place, command: string, by: string, before?: Place): void {
-    const index = Math.floor(place / PLACES);
-    const due = this.#groupOf(group).effective.get(index);
-    if (due === undefined) return;
-    const at = due.findIndex(({ position }) => position === place % PLACES);
-    const last = due[at - 1];
+  applied(group: GroupId, place: Place, command: string, by: string, before?: Place, isReferred = false): void {
+    const state = this.#groupOf(group);
+    const [index, position] = [Math.floor(place / PLACES), place % PLACES];
+    const logged = state.commands.get(index);
+    if (logged === undefined) return;
+    const ran = logged.find((one) => one.position === position);
+    const last = logged.findLast((one) => one.position < position && mustRun(state, one));
     const follows =
-      last === undefined ? (before ?? 0) < index * PLACES : (before ?? -1) === index * PLACES + last.position;
-    if (due[at]?.name !== command || (before !== undefined && !follows))
-      throw broken(group, index, by, `${command} at ${place % PLACES}`, due);
+      before === undefined || (before < place && (last === undefined || before >= index * PLACES + last.position));
+    if (ran?.name !== command || !mayRun(state, ran, place) || !follows) {
+      throw broken(
+        group,
+        index,
+        by,
+        `${command} at ${position}`,
+        logged.filter(({ isDue }) => isDue),
+      );
+    }
+    if (isReferred) state.referred.add(ran.chain);
+    else if (ran.number !== undefined) state.places.set(ran.number, place);
   }
 
   #groupOf(id: GroupId): Group {
@@ -118,7 +164,10 @@ export class SessionTable {
         limits: this.#limits,
         sessions: new Map(),
         clients: new ClientSessionModel(this.#clientLimits),
-        effective: new Map(),
+        commands: new Map(),
+        referred: new Set(),
+        places: new Map(),
+        sharesSessions: false,
         firstIndexes: new Map(),
         retries: new Map(),
         databases: Array.from({ length: DATABASES }, (_, number) => number),
@@ -131,7 +180,23 @@ export class SessionTable {
   }
 }
 
-function broken(group: GroupId, index: number, by: string, ran: string, due: readonly Effective[]): Violation {
+/** A command that is due may still be refused before it runs: in a broken chain, or if a batch has taken its number. */
+function mustRun({ referred, sharesSessions }: Group, { isDue, chain, number }: Logged): boolean {
+  if (!isDue || (chain !== NO_CHAIN && referred.has(chain))) return false;
+  return !sharesSessions || (chain === NO_CHAIN && number === undefined);
+}
+
+/** A command that was referred to the coordinator has not taken its number, so a retry may run, but only one. */
+function mayRun({ referred, sharesSessions, places }: Group, { isDue, number }: Logged, place: Place): boolean {
+  if (number === undefined) return isDue;
+  return (isDue || sharesSessions || referred.size > 0) && (places.get(number) ?? place) >= place;
+}
+
+const hasClientReplies = ({ opcode, args }: CommandView): boolean =>
+  (opcode === Opcode.prepare || opcode === Opcode.prepareGrowing) &&
+  PREPARE_CODEC.decode(args[0] as Uint8Array).changes.replies.length > 0;
+
+function broken(group: GroupId, index: number, by: string, ran: string, due: readonly Logged[]): Violation {
   const names = due.map(({ name }) => name).join();
   const detail = `group ${group}, index ${index}: ${by} ran [${ran}], but the model expects [${names}]`;
   return new Violation("each command of a session takes effect once", detail);
@@ -141,9 +206,11 @@ function broken(group: GroupId, index: number, by: string, ran: string, due: rea
 export interface Flush {
   readonly place: Place;
   readonly database: number | undefined;
+  readonly mayBeRefused?: boolean;
 }
 
-function effective(group: Group, entry: Entry): { readonly commands: Effective[]; readonly flushes: readonly Flush[] } {
+/** Returns the entry's client commands, and passes every command that its session lets run to `onDue`. */
+function commandsOf(group: Group, entry: Entry, onDue: (command: CommandView, place: Place) => void): Logged[] {
   const decoder = new EntryDecoder();
   decoder.open(entry.data, `index ${entry.index}`);
   group.logTimeMs = Math.max(group.logTimeMs, decoder.logTimeMs);
@@ -151,32 +218,49 @@ function effective(group: Group, entry: Entry): { readonly commands: Effective[]
     if (group.logTimeMs - usedMs > group.limits.idleMs) group.sessions.delete(id);
   }
   group.clients.begin(group.logTimeMs);
-  const commands: Effective[] = [];
-  const flushes: Flush[] = [];
+  const commands: Logged[] = [];
   for (let position = 0; decoder.next(); position += 1) {
-    const { opcode, slot, session, sequence, ackedBelow, args } = decoder.command;
-    if (session !== NO_SESSION) {
-      // A session id that comes from a client never refers to a node's session.
-      if (decoder.command.isFromClient && !group.clients.has(session)) continue;
-      noteRetry(group, entry.index, decoder.command);
-      if (!isDue(group, session, sequence, ackedBelow)) continue;
-      group.firstIndexes.set(`${session} ${sequence}`, entry.index);
-    }
-    const place = entry.index * PLACES + position;
-    if (opcode === Opcode.sessionOpen && args.length === 0) openSession(group, place);
-    else if (opcode === Opcode.sessionOpen) group.clients.open(place, decodeSessionNumber(args[0] as Uint8Array));
-    else if (opcode === Opcode.sessionClose) {
-      const [id, base] = args.map(decodeSessionNumber);
-      group.clients.close(id as number, base as number);
-    }
-    if (opcode === Opcode.flush) {
-      flushes.push({ place, database: isInAnySlots(slot) ? group.databases[databaseOf(slot)] : undefined });
-    }
-    if (opcode === Opcode.swap) swap(group.databases, ...(args[0] as unknown as [number, number]));
-    const spec = commandByOpcode(opcode);
-    if (spec !== undefined) commands.push({ position, name: spec.name });
+    const { command } = decoder;
+    const { opcode, session, sequence, chain, isFromClient } = command;
+    const isDue = session === NO_SESSION || admit(group, entry.index, command);
+    if (isDue) onDue(command, entry.index * PLACES + position);
+    const name = commandByOpcode(opcode)?.name;
+    const number = isFromClient ? `${session} ${sequence}` : undefined;
+    if (name !== undefined) commands.push({ position, name, isDue, chain, number });
   }
-  return { commands, flushes };
+  return commands;
+}
+
+function admit(group: Group, index: number, command: CommandView): boolean {
+  const { session, sequence, ackedBelow } = command;
+  // A session id that comes from a client never refers to a node's session.
+  if (command.isFromClient && !group.clients.has(session)) return false;
+  noteRetry(group, index, command);
+  if (!isDue(group, session, sequence, ackedBelow)) return false;
+  group.firstIndexes.set(`${session} ${sequence}`, index);
+  return true;
+}
+
+/** A shard that holds locks refuses to flush or swap on its own. */
+function runOperation(
+  group: Group,
+  { opcode, slot, args }: CommandView,
+  place: Place,
+  changes: EntryChanges,
+  mayBeRefused: boolean,
+): void {
+  if (opcode === Opcode.sessionOpen && args.length === 0) openSession(group, place);
+  else if (opcode === Opcode.sessionOpen) group.clients.open(place, decodeSessionNumber(args[0] as Uint8Array));
+  else if (opcode === Opcode.sessionClose) {
+    const [id, base] = args.map(decodeSessionNumber);
+    group.clients.close(id as number, base as number);
+  } else if (opcode === Opcode.flush) {
+    const database = isInAnySlots(slot) ? group.databases[databaseOf(slot)] : undefined;
+    changes.flushes.push({ place, database, mayBeRefused });
+  } else if (opcode === Opcode.swap) {
+    swap(group.databases, ...(args[0] as unknown as [number, number]));
+    changes.hasUncertainSwap ||= mayBeRefused;
+  }
 }
 
 function noteRetry(group: Group, index: number, { session, sequence, ackedBelow }: CommandOrigin): void {

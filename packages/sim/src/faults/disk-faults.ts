@@ -8,7 +8,7 @@ const SLOW_MS = [500, 10_000] as const;
 const FULL_MS = [500, 8_000] as const;
 const KIB = 1024;
 /** This is below the reserve at which a node stops accepting data, but enough for the node to keep running. */
-const NEARLY_FULL_BYTES = 100 * KIB * KIB;
+export const NEARLY_FULL_BYTES: number = 100 * KIB * KIB;
 const NO_ROOM_BYTES = 64 * KIB;
 /** The WAL's directory on a simulated disk. */
 const LOG = "log";

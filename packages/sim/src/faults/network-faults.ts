@@ -71,7 +71,7 @@ export const networkFaults: Readonly<Record<string, Fault>> = {
 };
 
 /** Partitions the nodes of `side` from all others, in both directions. */
-function separate({ network, hosts, after }: FaultContext, side: readonly string[], forMs: number): boolean {
+export function separate({ network, hosts, after }: FaultContext, side: readonly string[], forMs: number): boolean {
   const links: (readonly [NodeId, NodeId])[] = [];
   for (const here of hosts.filter(({ name }) => side.includes(name))) {
     for (const there of hosts.filter(({ name }) => !side.includes(name))) {

@@ -1,6 +1,7 @@
 import { assert } from "sherd/core/base";
 import type { Random } from "../world/index.ts";
 import { addressFaults } from "./address-faults.ts";
+import { batchFaults } from "./batch-faults.ts";
 import { clockFaults } from "./clock-faults.ts";
 import { diskFaults } from "./disk-faults.ts";
 import type { Fault, FaultInputs, FaultSeries } from "./fault.ts";
@@ -21,7 +22,7 @@ const randomFaults: Readonly<Record<string, Fault>> = {
 };
 
 /** All faults, by kind. */
-export const FAULTS: Readonly<Record<string, Fault>> = { ...randomFaults, ...targetedFaults };
+export const FAULTS: Readonly<Record<string, Fault>> = { ...randomFaults, ...targetedFaults, ...batchFaults };
 
 /** All kinds except the targeted ones. */
 export const FAULT_KINDS: readonly string[] = Object.keys(randomFaults);

@@ -4,19 +4,19 @@ import {
   type CollectionPages,
   type CommandContext,
   type CommandSpec,
+  NEEDS_COORDINATOR,
   NOT_RESIDENT,
   type RowEdit,
   slotFor,
   type TransactionSlices,
 } from "sherd/core/execution/commands";
 import type { Node } from "sherd/core/node";
-import { nextExpiryOf } from "sherd/core/storage/btree";
-import { type Row, RowKind } from "sherd/core/storage/store";
+import type { Row } from "sherd/core/storage/store";
 import { type Coverage, Violation } from "../world/index.ts";
 import { replaceMethods } from "./observed-raft.ts";
 import type { SimProcess } from "./process.ts";
 import type { CommandOf } from "./sabotage.ts";
-import { type NodeWatcher, PLACES, type RowChange } from "./watcher.ts";
+import { type NodeWatcher, PLACES, REFERRED, type RowChange, storedRow } from "./watcher.ts";
 
 type Run = NonNullable<CommandSpec["run"]>;
 
@@ -44,6 +44,8 @@ function asText(_name: string, value: unknown): unknown {
 interface Wanting {
   readonly missing?: readonly unknown[];
   readonly keysNeeded?: number | undefined;
+  readonly isWithinLimits?: boolean;
+  outcomeOfAbort?(): unknown;
 }
 
 /**
@@ -52,6 +54,9 @@ interface Wanting {
  */
 const isRefused = ({ missing, keysNeeded }: CommandContext & Wanting): boolean =>
   missing?.length === 0 && keysNeeded === undefined;
+
+const isReferredBy = (context: CommandContext & Wanting): boolean =>
+  context.isWithinLimits === false && context.outcomeOfAbort?.() === NEEDS_COORDINATOR;
 
 /** The recorded effects of a command on its rows. */
 interface Watched {
@@ -70,6 +75,8 @@ function observeRun(name: string, run: Run, watcher: NodeWatcher): Run {
   /** The recordings of transactions that are suspended between two time slices. */
   const begun = new WeakMap<TransactionSlices, Watched>();
   return (context, slot, args) => {
+    // The coordinator runs commands outside the log. Their effects reach the checkers with the batch's prepare.
+    if (context.databases !== undefined) return run(context, slot, args);
     const { slices } = context;
     const known = slices?.progress === undefined ? undefined : begun.get(slices);
     const seen = known ?? watched(context);
@@ -80,7 +87,8 @@ function observeRun(name: string, run: Run, watcher: NodeWatcher): Run {
     }
     const { rows, changes } = seen;
     if (reply !== NOT_RESIDENT || isRefused(context)) {
-      const effect = `${JSON.stringify(reply, asText)} ${context.nowMs} ${rows.join(" ")}`;
+      const isReferred = reply === NOT_RESIDENT && isReferredBy(context);
+      const effect = isReferred ? REFERRED : `${JSON.stringify(reply, asText)} ${context.nowMs} ${rows.join(" ")}`;
       const place = context.level === LEVEL_1 ? context.version * PLACES : context.version;
       watcher.onEffect(place, context.level, slot, name, effect, changes);
     }
@@ -128,11 +136,9 @@ function checkVersion(slot: Slot, key: string, row: Row, version: number): void 
 function watchContext(context: CommandContext, rows: string[], changes: RowChange[]): CommandContext {
   const notePut = (slot: Slot, key: string, row: Row): void => {
     checkVersion(slot, key, row, context.version);
-    const checksum = crc32(row.payload);
-    rows.push(`put ${slot} ${key} ${row.kind} ${row.expiresAtMs} ${row.version} ${checksum}`);
-    // Record the earliest expiry of the key or its fields, because expiry changes the row without a command.
-    const nextExpiryMs = row.kind === RowKind.string ? 0 : nextExpiryOf(row.payload);
-    changes.push({ slot, key, row: { version: row.version, checksum, expiresAtMs: row.expiresAtMs || nextExpiryMs } });
+    const stored = storedRow(row, row.version);
+    rows.push(`put ${slot} ${key} ${row.kind} ${row.expiresAtMs} ${row.version} ${stored.checksum}`);
+    changes.push({ slot, key, row: stored });
   };
   const noteDelete = (slot: Slot, key: string, deleted: boolean): void => {
     rows.push(`delete ${slot} ${key} ${deleted}`);
@@ -191,6 +197,7 @@ function watchContext(context: CommandContext, rows: string[], changes: RowChang
     get workLeft() {
       return context.workLeft;
     },
+    referToCoordinator: () => context.referToCoordinator?.() === true,
     scripts: context.scripts,
     slices: context.slices,
   };

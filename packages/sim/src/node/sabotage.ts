@@ -33,6 +33,8 @@ export interface Sabotage {
   commands?(commandOf: CommandOf, wallMs: () => number): CommandOf;
   /** Wraps the node that client connections use. */
   node?(node: Node, at: Sabotaged): Node;
+  /** Replaces a method of a production class for the duration of the run. Returns the function that restores it. */
+  patch?(): () => void;
   /** Changes the rows that the host's next process finds. Applies only to the in-memory engine. */
   image?(rows: ReadonlyMap<string, Uint8Array>, host: string): ReadonlyMap<string, Uint8Array>;
 }

@@ -1,5 +1,7 @@
-import type { Level, Slot } from "sherd/core/base";
+import { crc32, type Level, type Slot } from "sherd/core/base";
 import type { Node } from "sherd/core/node";
+import { nextExpiryOf } from "sherd/core/storage/btree";
+import { type Row, RowKind } from "sherd/core/storage/store";
 import type { Log } from "sherd/core/storage/wal";
 import type { RaftWatcher } from "./observed-raft.ts";
 
@@ -19,6 +21,15 @@ export interface RowChange {
   /** Undefined if the key was deleted. */
   readonly row: { readonly version: number; readonly checksum: number; readonly expiresAtMs: number } | undefined;
 }
+
+export function storedRow({ kind, expiresAtMs, payload }: Row, version: number): NonNullable<RowChange["row"]> {
+  // Record the earliest expiry of the key or its fields, because expiry changes the row without a command.
+  const nextExpiryMs = kind === RowKind.string ? 0 : nextExpiryOf(payload);
+  return { version, checksum: crc32(payload), expiresAtMs: expiresAtMs || nextExpiryMs };
+}
+
+/** The effect of a command that the shard has referred to the coordinator. */
+export const REFERRED = "referred to the coordinator";
 
 /** The events of one node that the checkers observe. */
 export interface NodeWatcher extends RaftWatcher {

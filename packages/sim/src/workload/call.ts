@@ -2,6 +2,7 @@ import { keySlot } from "@sherd/client/protocol";
 import { assert, latin1, latin1Bytes, type Slot, slot as toSlot } from "sherd/core/base";
 import { type CommandSpec, commandByName, type Reply } from "sherd/core/execution/commands";
 import type { Request } from "sherd/core/node";
+import { executeOrCoordinate } from "sherd/core/service/keyspace";
 import type { Command, Operation } from "../checkers/index.ts";
 import type { SimHost } from "../node/index.ts";
 import { Violation } from "../world/index.ts";
@@ -46,7 +47,7 @@ export function call(host: SimHost, operation: Operation, redirect: boolean, ans
       answered(reply);
     },
   };
-  host.node?.execute(request);
+  if (host.node !== undefined) executeOrCoordinate(host.node, request);
 }
 
 /** Derives an operation's outcome from its reply, and stores the result in the operation. */

@@ -16,6 +16,8 @@ import { StreamClient } from "./stream-client.ts";
 export interface Load {
   readonly clients: number;
   readonly repeaters: number;
+  /** The run has the workloads over several shards, so no client may send FLUSHALL. */
+  readonly transactions: boolean;
   readonly hotKeys: number;
   readonly wideKeys: number;
   readonly longValueBytes: number;
@@ -51,7 +53,7 @@ const hasAtomicReads = (random: Random, commandNames: Load["commandNames"]): boo
   commandNames === undefined ? random.chance(0.3) : commandNames.includes("get");
 
 /** These commands cannot be sent with random arguments. A run that lists one gets a dedicated client for it. */
-export const OWN_CLIENTS: readonly string[] = ["sherd.once", "watch"];
+export const OWN_CLIENTS: readonly string[] = ["multi", "sherd.once", "watch"];
 
 /** Creates the clients of one run, with behaviour that is drawn from the seed. */
 export function makeClients(world: World, hosts: readonly SimHost[], recorder: Recorder, load: Load): SimClient[] {
@@ -61,7 +63,7 @@ export function makeClients(world: World, hosts: readonly SimHost[], recorder: R
   ) as Record<Workload, number>;
   weights.registers = Math.max(weights.registers, 0.3);
   const surveys = random.chance(0.6);
-  const flushes = surveys && random.chance(0.4);
+  const flushes = surveys && random.chance(0.4) && !load.transactions;
   // The checker of counters and appends assumes that their values are never reset.
   if (flushes) weights.counters = weights.lists = 0;
   const crowded = random.chance(0.3);

@@ -1,5 +1,5 @@
 import { RespError, RespReplyParser, type RespValue } from "@sherd/client/protocol";
-import type { Reply } from "sherd/core/execution/commands";
+import { NEEDS_COORDINATOR, type Reply } from "sherd/core/execution/commands";
 import type { ClientSocket, Connection } from "sherd/core/service/connection";
 import type { SimHost, SimProcess } from "../node/index.ts";
 import { type Random, Violation, type World } from "../world/index.ts";
@@ -120,6 +120,8 @@ function replyOf(value: RespValue): Reply {
   if (value instanceof Uint8Array) return { type: "bulk", bytes: value };
   if (Array.isArray(value)) return { type: "array", items: value.map(replyOf) };
   if (value instanceof RespError) {
+    if (value.message.includes(NEEDS_COORDINATOR.kind))
+      throw new Violation("no client sees an internal error", value.message);
     return { type: "error", kind: value.kind, text: value.message.slice(value.kind.length + 1) };
   }
   throw new Violation("replies match their commands", `a client received ${JSON.stringify(value)}`);

@@ -18,3 +18,4 @@ export { KeyspaceScanner } from "./keyspace-scanner.ts";
 export { ModelledClients } from "./modelled-clients.ts";
 export { Recorder } from "./recorder.ts";
 export { STREAM_KEY, StreamClient } from "./stream-client.ts";
+export { TransactionClients } from "./transaction-clients.ts";

@@ -12,7 +12,7 @@ const MOVE_AFTER_REFUSAL_PROBABILITY = 0.5;
 const REFUSALS: ReadonlySet<string> = new Set(["CLUSTERDOWN", "TRYAGAIN", "MISCONF", "LOADING"]);
 /** Errors that any run may see. The simulator's instruction limit for scripts is low. */
 const REFUSED_IN_ANY_RUN = /SHERD_LEVEL_NOT_YET|instructions, and nothing was done/;
-const OVER_LIMITS = /SHERD_TRANSACTION_TOO_COSTLY|SHERD_VALUES_TOO_LARGE/;
+export const OVER_LIMITS: RegExp = /SHERD_TRANSACTION_TOO_COSTLY|SHERD_VALUES_TOO_LARGE/;
 
 /** "refused": the request had no effect and never will. "unknown": it may take effect at any later time, or never. */
 export type Outcome = "refused" | "unknown" | { readonly reply: Seen };
@@ -38,7 +38,7 @@ interface Batch {
 const commandsOf = (request: Request): readonly Argv[] =>
   request.length === 1 ? request : [["multi"], ...request, ["exec"]];
 
-const encode = ([name = "", ...args]: Argv): Uint8Array => encodeCommand([name, ...args.map(latin1Bytes)]);
+export const encode = ([name = "", ...args]: Argv): Uint8Array => encodeCommand([name, ...args.map(latin1Bytes)]);
 
 /**
  * Sends pipelines of requests to one database on the forwarding port, one pipeline at a time, and reports their
@@ -134,7 +134,7 @@ export class Requester {
   }
 }
 
-function seenOf(reply: Reply): Seen {
+export function seenOf(reply: Reply): Seen {
   if (reply.type === "simple") return reply.text;
   if (reply.type === "bulk") return latin1(reply.bytes);
   if (reply.type === "integer") return Number(reply.value);

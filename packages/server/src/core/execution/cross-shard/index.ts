@@ -13,6 +13,7 @@
 export { Batch, type BatchDependencies } from "./batch.ts";
 export { cacheWrites, partsOf, type ShardPart, setVersions } from "./batch-changes.ts";
 export { BatchFetches, type ShardFetch } from "./batch-fetches.ts";
+export { BatchRows } from "./batch-rows.ts";
 export { ScriptTextCache } from "./batch-scripts.ts";
 export { type CachedKey, ROW_CACHE_BYTES, RowCache } from "./row-cache.ts";
 export type { BatchRequest, RequestResult, Shards } from "./types.ts";

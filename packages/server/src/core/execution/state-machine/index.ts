@@ -54,7 +54,8 @@ export {
   slotField,
 } from "./entry.ts";
 export { InternalRequest, type JobServices, type LeaderJob } from "./feature.ts";
-export type { Decisions } from "./features/decisions.ts";
+export { DecisionFeature, type Decisions } from "./features/decisions.ts";
+export { ParticipantFeature } from "./features/participant.ts";
 export {
   ANNOUNCE,
   CLIENT_SESSION_CLOSE,
@@ -128,7 +129,7 @@ export {
   type ValueChange,
 } from "./two-phase/changes.ts";
 export * from "./two-phase/fetch-format.ts";
-export type { HeldBatch } from "./two-phase/held-batch.ts";
+export { HeldBatch } from "./two-phase/held-batch.ts";
 export * from "./two-phase/operations.ts";
 export { type BatchId, compareBatchIds, type SlotKey } from "./two-phase/wire.ts";
 export { type DatabaseKeys, type ReplySink, type ShardLimits, type StateMachine } from "./types.ts";

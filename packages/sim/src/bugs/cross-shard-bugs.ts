@@ -1,0 +1,182 @@
+import { latin1, type Slot } from "sherd/core/base";
+import { BatchRows } from "sherd/core/execution/cross-shard";
+import {
+  DecisionFeature,
+  HeldBatch,
+  NO_CHAIN,
+  ParticipantFeature,
+  RowContext,
+} from "sherd/core/execution/state-machine";
+import type { RowHead } from "sherd/core/storage/store";
+import { replaceMethods, type Sabotage } from "../node/index.ts";
+import type { Bug } from "./bug.ts";
+
+/** Replaces methods of a production class. `change` gets an object with the original methods. */
+const patched = <Instance extends object>(
+  { prototype }: { readonly prototype: Instance },
+  change: (original: Instance) => Partial<Instance> & ThisType<Instance>,
+): Sabotage => ({
+  patch() {
+    const original = Object.getOwnPropertyDescriptors(prototype);
+    Object.assign(prototype, change(Object.create(null, original) as Instance));
+    return () => Object.defineProperties(prototype, original);
+  },
+});
+
+/** Gives a row that the batch has written the version that its key had before. */
+function withOldVersion<Row extends RowHead>(
+  rows: BatchRows,
+  slot: Slot,
+  key: Uint8Array,
+  row: Row | null | undefined,
+): typeof row {
+  const version = rows.used.find((entry) => entry.slot === slot && latin1(entry.key) === latin1(key))?.version;
+  return row && version ? { ...row, version } : row;
+}
+
+const chainsDropped: Sabotage = {
+  node: (node) =>
+    replaceMethods(node, {
+      execute: (request) => node.execute(Object.assign(request, { chain: NO_CHAIN })),
+    }),
+};
+
+const MIXED = { profile: "transactions", commandNames: ["multi", "set"] } as const;
+
+export const crossShardBugs: readonly Bug[] = [
+  {
+    name: "coordinator-reuses-ids",
+    what: "a commit record does not store the counter of value ids, so the next coordinator gives values the pages of others",
+    make: () =>
+      patched(DecisionFeature, ({ decide }) => ({
+        decide(decision) {
+          return decide.call(this, { ...decision, nextValueId: this.nextValueId });
+        },
+      })),
+    profile: "transactions",
+    commandNames: ["multi", "rpush", "copy"],
+    foundBySeed: 1n,
+  },
+  {
+    name: "batch-skips-client-session",
+    what: "a prepare does not check clients' sessions, so a retry through the coordinator runs again",
+    make: () => patched(ParticipantFeature, () => ({ answeredWrites: () => [] })),
+    ...MIXED,
+    foundBySeed: 1n,
+  },
+  {
+    name: "speculative-run-refuses",
+    what: "a run that has missed rows refers its script to the coordinator, so the replicas' caches decide",
+    make: () =>
+      patched(RowContext, ({ referToCoordinator }) => ({
+        referToCoordinator() {
+          this.missing.length = 0;
+          return referToCoordinator.call(this);
+        },
+      })),
+    ...MIXED,
+    foundBySeed: 1n,
+  },
+  {
+    name: "prepare-skips-validation",
+    what: "a shard votes yes although a key has changed since it was fetched",
+    make: () =>
+      patched(ParticipantFeature, ({ areUnchanged }) => ({
+        areUnchanged(reads) {
+          return areUnchanged.call(this, reads) === undefined ? undefined : true;
+        },
+      })),
+    ...MIXED,
+    foundBySeed: 1n,
+  },
+  {
+    name: "locks-in-memory",
+    what: "locks and prepared changes are not stored, so a restart or a snapshot loses them",
+    make: () => patched(ParticipantFeature, () => ({ save: () => undefined })),
+    ...MIXED,
+    foundBySeed: 1n,
+  },
+  {
+    name: "successor-aborts-commit",
+    what: "a new coordinator aborts its predecessor's last batch even if that has a commit record",
+    make: () =>
+      patched(ParticipantFeature, ({ finish }) => ({
+        finish({ upTo, committed }, place) {
+          return finish.call(this, { upTo, committed: upTo.counter === 0 ? upTo : committed }, place);
+        },
+      })),
+    ...MIXED,
+    foundBySeed: 1n,
+  },
+  {
+    name: "batch-skips-node-session",
+    what: "the coordinator runs a forwarded write again although a commit record has stored its reply",
+    make: () =>
+      patched(DecisionFeature, ({ replyWithoutRunning, decide }) => ({
+        replyWithoutRunning(origin, pending) {
+          const reply = replyWithoutRunning.call(this, origin, pending);
+          return reply?.type === "error" ? reply : undefined;
+        },
+        decide(decision) {
+          const isNew = (origin: Parameters<typeof replyWithoutRunning>[0]): boolean =>
+            (replyWithoutRunning.call(this, origin, 0)?.type ?? "error") === "error";
+          return decide.call(this, { ...decision, replies: decision.replies.filter(({ origin }) => isNew(origin)) });
+        },
+      })),
+    ...MIXED,
+    foundBySeed: 1n,
+  },
+  {
+    name: "watch-misses-batch",
+    what: "WATCH does not notice a write by an earlier request of the same batch",
+    make: () =>
+      patched(BatchRows, ({ get, head }) => ({
+        get(slot, key) {
+          return withOldVersion(this, slot, key, get.call(this, slot, key));
+        },
+        head(slot, key) {
+          return withOldVersion(this, slot, key, head.call(this, slot, key));
+        },
+      })),
+    ...MIXED,
+    foundBySeed: 1n,
+  },
+  {
+    name: "finish-has-limit",
+    what: "a limit ends a shard's part of a committed batch after two rows",
+    make: () =>
+      patched(HeldBatch, ({ prepare }) => ({
+        prepare({ changes, ...rest }, bytes) {
+          prepare.call(this, { ...rest, changes: { ...changes, rows: changes.rows.slice(0, 2) } }, bytes);
+        },
+      })),
+    ...MIXED,
+    foundBySeed: 1n,
+  },
+  {
+    name: "refused-write-overtaken",
+    what: "writes have no chain, so a pipelined write overtakes one that was referred to the coordinator",
+    make: () => chainsDropped,
+    ...MIXED,
+    foundBySeed: 1n,
+  },
+  {
+    name: "prepare-keeps-log-time",
+    what: "a prepare does not raise the shard's log time, so a key that the batch has seen expired comes back",
+    make: () => patched(ParticipantFeature, () => ({ endEntry: () => undefined })),
+    ...MIXED,
+    foundBySeed: 1n,
+  },
+  {
+    name: "read-ignores-prepared",
+    what: "a read does not wait for a prepared batch, so it misses an acknowledged write",
+    make: () =>
+      patched(HeldBatch, ({ lockOf }) => ({
+        lockOf(slot, key) {
+          return lockOf.call(this, slot, key) && "read";
+        },
+      })),
+    ...MIXED,
+    foundBySeed: 1n,
+  },
+];

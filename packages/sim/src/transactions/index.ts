@@ -1,0 +1,13 @@
+/**
+ * The workloads over keys of several shards, which the simulator and the chaos test share: list-append, a bank, and
+ * keys that expire together. Single-shard commands use the same keys.
+ *
+ * Invariants
+ * - A client is a generator that yields pipelines and is resumed with their replies, so it needs no I/O and no clock.
+ * - A rejection is trusted: the request had no effect and never will. Any error that is not documented is a violation.
+ *
+ * This folder does not open connections. Its caller provides them.
+ */
+export { Failure, type Seen } from "../checkers/model/index.ts";
+export type { Exchange, Program, Received } from "./exchange.ts";
+export { type TransactionClient, TransactionWorkloads } from "./workloads.ts";

@@ -1,0 +1,78 @@
+import type { Argv } from "../checkers/model/index.ts";
+import type { Random } from "../world/index.ts";
+import { BANK_DATABASES, Bank } from "./bank.ts";
+import type { Program, WorkloadOptions } from "./exchange.ts";
+import { expiringPair } from "./expiring-pairs.ts";
+import { ListAppend, type Session } from "./list-append.ts";
+
+const LIST_DATABASE = 11;
+const LIST_CLIENTS = 3;
+const BANK_CLIENTS = 2;
+const WATCH_PROBABILITY = 0.25;
+
+export interface TransactionClient {
+  readonly name: string;
+  /** The first commands of each connection. It may be used only if all of them reply OK, which needs a coordinator. */
+  readonly setup: readonly Argv[];
+  /** Returns the client's next piece of work. The previous one must have ended. */
+  next(): Program;
+}
+
+const setupOf = (database: number, isOrdered = false): Argv[] => [
+  ["select", String(database)],
+  ["sherd.option", "atomic-multi-key-commands", "yes"],
+  ["sherd.option", "ordered-pipelines", isOrdered ? "yes" : "no"],
+];
+
+/** The clients of all multi-key workloads. They use the databases 11 to 13, which nobody else may change. */
+export class TransactionWorkloads {
+  readonly clients: readonly TransactionClient[];
+  readonly #lists: ListAppend;
+  readonly #bank: Bank;
+
+  constructor(random: Random, options: WorkloadOptions) {
+    const [lists, bank] = [new ListAppend(options), new Bank(options)];
+    const client = (
+      name: string,
+      setup: readonly Argv[],
+      next: (name: string, own: Random) => Program,
+    ): TransactionClient => {
+      const own = random.stream(name);
+      return { name, setup, next: () => next(name, own) };
+    };
+    const session: Session = { key: `session:${random.below(100)}`, id: undefined, sequence: 0 };
+    let pairs = 0;
+    this.#lists = lists;
+    this.#bank = bank;
+    this.clients = [
+      ...Array.from({ length: LIST_CLIENTS }, (_, at) =>
+        client(`lists-${at + 1}`, setupOf(LIST_DATABASE, at === 0), (name, own) =>
+          own.chance(WATCH_PROBABILITY) ? lists.watch(name, own) : lists.pipeline(name, own, at === 0),
+        ),
+      ),
+      client("retries", setupOf(LIST_DATABASE), (name, own) => lists.retry(name, own, session)),
+      ...Array.from({ length: BANK_CLIENTS }, (_, at) =>
+        client(`bank-${at + 1}`, setupOf(BANK_DATABASES[0]), (_name, own) =>
+          own.chance(WATCH_PROBABILITY) ? bank.watch(own) : bank.pipeline(own),
+        ),
+      ),
+      client("pairs", setupOf(LIST_DATABASE), (_name, own) => {
+        pairs += 1;
+        return expiringPair(options, own, `pair:${pairs}`);
+      }),
+    ];
+  }
+
+  /** The clients that verify the final state. Run one piece of work of each, after the faults and the other clients. */
+  get finalClients(): readonly TransactionClient[] {
+    return [
+      { name: "final reads", setup: setupOf(LIST_DATABASE), next: () => this.#lists.readAll("final") },
+      { name: "final audit", setup: setupOf(BANK_DATABASES[0]), next: () => this.#bank.audit() },
+    ];
+  }
+
+  /** Throws a `Violation` unless the history is strictly serializable. The other workloads check each reply at once. */
+  check(): void {
+    this.#lists.check();
+  }
+}
