@@ -159,7 +159,7 @@ export function configurationPage(settings) {
     "data: /var/lib/sherd",
     "listen: 0.0.0.0",
     "seeds: [10.0.0.2:7100, 10.0.0.3:7100]",
-    "cacheMib: 512",
+    "memoryMib: 2048",
     "```",
     "",
     "The file must be UTF-8 or UTF-16, with any line endings. A path that starts with `~/` is in the home directory. A numeric",

@@ -7,6 +7,7 @@
  *   idle        CPU usage of idle nodes
  *   compare     this build compared with another build
  *   restart     memory and crash recovery time of one node with many keys
+ *   large       cost of reads, writes and a restart on one node whose data is much larger than its memory
  *   replace     time to re-replicate after one of three nodes loses its disk, and client latency meanwhile
  *   expiry      client latency while many keys expire in the same second
  *   log         the write-ahead log compared with raw writes
@@ -23,6 +24,7 @@ const PROGRAMS: Readonly<Record<string, string>> = {
   idle: "./idle.js",
   compare: "./cluster/compare.js",
   restart: "./restart/main.js",
+  large: "./large/main.js",
   replace: "./replace/main.js",
   expiry: "./expiry/main.js",
   log: "./log.js",

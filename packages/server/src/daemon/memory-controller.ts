@@ -2,8 +2,11 @@ import type { BudgetUse, MemoryBudget } from "../core/base/index.ts";
 import type { Heap } from "../platform/memory.ts";
 
 const MIB = 1024 * 1024;
-/** The measured size of Node's code, the compiled WebAssembly, the stacks and the heaps of the engine's threads. */
-const RUNTIME_BYTES = 104 * MIB;
+/**
+ * The memory that is not measured while the node runs: Node's code, the compiled WebAssembly, the stacks, the heaps of
+ * the engine's threads, and the buffers that those threads have sent.
+ */
+const RUNTIME_BYTES = 124 * MIB;
 /** The part of the budget for memory that has been freed, but that the C library has not reused or given back. */
 const FRAGMENTATION_PART = 1 / 8;
 /** The part of the budget for garbage. The smaller it is, the more often a full collection has to be forced. */

@@ -51,11 +51,6 @@ export const COMMAND_BYTES_MAX: number = VALUE_BYTES_MAX + 64 * KIB;
  */
 export const CONNECTION_OUTPUT_BYTES_MAX: number = 2 * (VALUE_BYTES_MAX + KIB);
 /**
- * The maximum total size, across all connections, of partially received commands, queued transactions and watched keys.
- * Above it, a command that needs more memory is rejected.
- */
-export const INPUT_BYTES_MAX: number = 256 * MIB;
-/**
  * The number of bytes read from all clients of a port in one event-loop iteration, which takes 2 to 10 ms. Above it,
  * sockets are paused and then resumed in round-robin order.
  */
@@ -139,7 +134,7 @@ export const LOG_REPEAT_MS = 10_000;
 export const LOG_REPEAT_KEYS_MAX = 256;
 
 // --- The store
-/** A flush starts when this many bytes are dirty. */
+/** A flush starts when this many bytes are dirty, or fewer with a small memory budget. */
 export const FLUSH_BYTES: number = 32 * MIB;
 /** A flush starts when applying has taken this long since the last flush. This bounds the replay time after a crash. */
 export const FLUSH_APPLIED_MS = 2_000;
@@ -150,10 +145,6 @@ export const FLUSH_AGE_MS = 60_000;
  * flush.
  */
 export const FLUSH_EXPIRED_AGE_MS = 5_000;
-/**
- * The row cache size of an embedded node, whose host program needs the memory, and the smallest default of any node.
- */
-export const ROW_CACHE_BYTES_DEFAULT: number = 64 * MIB;
 /** Cached rows have 31-bit addresses that cover 16 GiB. That must include the rows that are being flushed. */
 export const ROW_CACHE_BYTES_MAX: number = 12 * 1024 * MIB;
 /** When only the header of a row is needed, a value up to this size stays in memory, and a larger one is dropped. */

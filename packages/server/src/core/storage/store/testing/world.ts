@@ -1,5 +1,5 @@
 import { crc32, deflateRawSync, inflateRawSync } from "node:zlib";
-import { inDatabase, latin1, latin1Bytes, ROW_CACHE_BYTES_DEFAULT, type Slot, slot } from "../../../base/index.ts";
+import { inDatabase, latin1, latin1Bytes, type Slot, slot } from "../../../base/index.ts";
 import type { Engine, Env } from "../../../env/index.ts";
 import {
   MemoryEngine,
@@ -105,7 +105,7 @@ export class World {
 
   /** Opens the store on the world's engine, or on `engine` if it is given. */
   open(
-    cacheBytesMax: number = ROW_CACHE_BYTES_DEFAULT,
+    cacheBytesMax: number = 64 * 1024 * 1024,
     engine: Engine = this.engine,
     options: Partial<StoreOptions> = {},
   ): Store {
