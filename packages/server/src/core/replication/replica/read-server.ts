@@ -3,6 +3,7 @@ import type { ScheduledWork } from "../../execution/admission/index.ts";
 import { errorReply, NOT_RESIDENT, REPLY_MEMORY_FULL, type Reply, replyBytes } from "../../execution/commands/index.ts";
 import {
   type HeldBatch,
+  isClientCommand,
   isKeyRead,
   Opcode,
   type Restarts,
@@ -303,9 +304,11 @@ export class ReadServer {
     // moment, so a read that took a new time for each attempt might never finish.
     const clockMs = Math.min(serving.clockMs ?? nowMs, nowMs);
     const slices = workMax === Number.POSITIVE_INFINITY ? this.#slicesOf(serving, clockMs) : undefined;
-    const { isFull, limits } = this.#node.admission.replies;
+    const { replies } = this.#node.admission;
+    const { largeBytes } = replies.limits;
+    const isFull = replies.isFull && isClientCommand(request.spec.opcode);
     // While the memory is full, a read stops when it has done as much work as a large reply takes.
-    const allowed = isFull ? Math.min(workMax, limits.largeBytes) : workMax;
+    const allowed = isFull ? Math.min(workMax, largeBytes) : workMax;
     const reply = stateMachine.reads.run(
       request.spec,
       request.slot,
@@ -318,7 +321,7 @@ export class ReadServer {
       !serving.stale,
     );
     const isStopped = reply === NOT_RESIDENT && stateMachine.reads.stopped;
-    if (isFull && (isStopped ? allowed < workMax : reply !== NOT_RESIDENT && replyBytes(reply) > limits.largeBytes)) {
+    if (isFull && (isStopped ? allowed < workMax : reply !== NOT_RESIDENT && replyBytes(reply) > largeBytes)) {
       return this.#waitForMemory(serving);
     }
     if (isStopped) return false;

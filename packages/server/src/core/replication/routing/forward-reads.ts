@@ -1,6 +1,6 @@
 import { type GroupId, isLargeRequest, LEVEL_1, type NodeId, REQUEST_MS_MAX } from "../../base/index.ts";
 import { errorReply, INDETERMINATE, type Reply } from "../../execution/commands/index.ts";
-import { originAt } from "../../execution/state-machine/index.ts";
+import { isClientCommand, originAt } from "../../execution/state-machine/index.ts";
 import type { Forward, ForwardReply } from "../messages/index.ts";
 import type { Request, Rerouted } from "../replica/index.ts";
 import type { RoutingDependencies } from "./dependencies.ts";
@@ -147,7 +147,8 @@ export class ForwardReads {
   #fetch(read: Read, offer: Offer): void {
     const { request } = read;
     const isWrite = request.spec.flags.includes("write");
-    this.#receiver.fetch(offer, isWrite, (reply) => {
+    const owner = isClientCommand(request.spec.opcode) ? (isWrite ? "write" : "read") : "internal";
+    this.#receiver.fetch(offer, owner, (reply) => {
       if (reply !== undefined) request.complete(reply);
       else if (isWrite) request.complete(INDETERMINATE);
       else this.#markReturned(read);

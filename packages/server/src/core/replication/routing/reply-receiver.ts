@@ -12,11 +12,18 @@ export interface Offer extends Pick<ForwardReply, "id" | "scriptCalls"> {
   readonly bytes: number;
 }
 
+/**
+ * What a reply belongs to. The reply of a client's read is replaced by an error if the node has no memory for it. That
+ * of a write waits for memory but is never replaced. That of an internal request does not even wait, because other
+ * requests depend on it, and its sender limits its size.
+ */
+export type ReplyOwner = "read" | "write" | "internal";
+
 /** Called once, with the reply, or with undefined if the reply is lost. */
 type Done = (reply: Reply | undefined) => void;
 
 interface Transfer extends Offer {
-  readonly isOfWrite: boolean;
+  readonly owner: ReplyOwner;
   readonly done: Done;
   /** Undefined while the transfer waits for memory. */
   assembler: ReplyAssembler | undefined;
@@ -47,14 +54,15 @@ export class ReplyReceiver {
     this.#onMalformed = onMalformed;
   }
 
-  /** The reply of a read is replaced by an error if the node has no memory for it. That of a write never is. */
-  fetch(offer: Offer, isOfWrite: boolean, done: Done): void {
+  fetch(offer: Offer, owner: ReplyOwner, done: Done): void {
     const { readBytesMax } = this.#memory.limits;
-    if (!isOfWrite && offer.bytes > readBytesMax) return done(replyTooLarge(readBytesMax));
+    if (owner === "read" && offer.bytes > readBytesMax) return done(replyTooLarge(readBytesMax));
     const nowMs = this.#dependencies.env.monotonicMs();
     const progress = { assembler: undefined, next: 0, askedMs: nowMs, progressMs: nowMs };
-    this.#transfers.set(offer.id, { ...offer, isOfWrite, done, ...progress });
-    this.startWaiting();
+    const transfer = { ...offer, owner, done, ...progress };
+    this.#transfers.set(offer.id, transfer);
+    if (owner === "internal") this.#start(transfer);
+    else this.startWaiting();
   }
 
   /** Tells the sender to drop an offered reply, unless it is being fetched. */
@@ -101,7 +109,7 @@ export class ReplyReceiver {
   tick(nowMs: number): void {
     for (const transfer of this.#transfers.values()) {
       const isWaiting = transfer.assembler === undefined;
-      if (isWaiting && this.#memory.isStuck && !transfer.isOfWrite) this.#end(transfer, REPLY_MEMORY_FULL);
+      if (isWaiting && this.#memory.isStuck && transfer.owner === "read") this.#end(transfer, REPLY_MEMORY_FULL);
       else if (!isWaiting && nowMs - transfer.progressMs >= REPLY_TRANSFER_SILENCE_MS) this.#end(transfer, undefined);
       else if (nowMs - transfer.askedMs < REPLY_PULL_AGAIN_MS) continue;
       else this.#pull(transfer, isWaiting ? PullKind.keep : PullKind.again);

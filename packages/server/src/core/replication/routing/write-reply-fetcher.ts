@@ -57,7 +57,7 @@ export class WriteReplyFetcher {
 
   /** Completes the write's request with the offered reply. */
   fetch(write: KeptWrite, offer: Offer): void {
-    this.#receiver.fetch(offer, true, (reply) => {
+    this.#receiver.fetch(offer, "write", (reply) => {
       if (reply === undefined) return this.#takeAgain(write);
       this.release(write);
       write.request.complete(reply);

@@ -103,10 +103,16 @@ export class SessionFeature implements ShardFeature<Operation>, CommandGuard {
       ? this.#ofClients.admit(session, sequence, ackedBelow)
       : this.#ofNodes.admit(session, sequence, ackedBelow, this.#state.context.nowMs);
     if (this.#kept.size === 0) return reply;
-    const error = reply?.type === "error" ? reply.kind : undefined;
+    const isUnknown = reply?.type === "error" && reply.kind === SESSION_ERROR.unknown;
     // A node acknowledges a write before it has received the large reply, and releases the reply separately.
-    if (isOfClient && error !== SESSION_ERROR.unknown) this.#kept.acknowledge(session, Math.min(ackedBelow, sequence));
-    return error === SESSION_ERROR.acknowledged ? (this.#kept.get(session, sequence) ?? reply) : reply;
+    if (isOfClient && !isUnknown) this.#kept.acknowledge(session, Math.min(ackedBelow, sequence));
+    return this.#orKept(reply, session, sequence);
+  }
+
+  /** Replaces a session's placeholder by the large reply, if that is still kept. */
+  #orKept(reply: Reply | undefined, session: number, sequence: number): Reply | undefined {
+    const mayBeKept = reply?.type === "error" && reply.kind === SESSION_ERROR.acknowledged;
+    return mayBeKept ? (this.#kept.get(session, sequence) ?? reply) : reply;
   }
 
   after(command: CommandView, reply: Reply): void {
@@ -132,7 +138,7 @@ export class SessionFeature implements ShardFeature<Operation>, CommandGuard {
   // reply is stored afterwards, unconditionally.
 
   peekForNode({ session, sequence, ackedBelow }: CommandOrigin, pending: number): Reply | undefined {
-    return this.#ofNodes.peek(session, sequence, ackedBelow, pending);
+    return this.#orKept(this.#ofNodes.peek(session, sequence, ackedBelow, pending), session, sequence);
   }
 
   recordForNode({ origin: { session, sequence, ackedBelow }, slot, reply }: SessionReply): void {
