@@ -7,6 +7,8 @@ const PAUSE_MS = 4;
  * How long to retry while a shard has no leader. One attempt fails after 3 s; the rest allows for an overloaded host.
  */
 const LEADER_WAIT_MS_MAX = 30_000;
+/** A bystander waits while a node applies a command of the maximum size. */
+const REPLY_TIMEOUT_MS = 120_000;
 /** Transient errors. They are not wrong results, and the request can be retried. */
 const TRANSIENT_ERRORS = new Set(["CLUSTERDOWN", "TRYAGAIN", "INDETERMINATE"]);
 
@@ -42,7 +44,7 @@ export class Bystanders {
 
   /** Reads every key through `node`, and adds missing or stale values to `wrong`. */
   async verify(node: NodeSpec): Promise<void> {
-    const connection = new RespConnection({ host: node.host, port: node.respPort });
+    const connection = new RespConnection({ host: node.host, port: node.respPort, replyTimeoutMs: REPLY_TIMEOUT_MS });
     for (const [id, value] of this.#values.entries()) {
       if (value === undefined) continue;
       const found = await this.#read(connection, keyOf(id));
@@ -64,7 +66,7 @@ export class Bystanders {
 
   async #run(id: number): Promise<void> {
     const node = this.#nodes[id % this.#nodes.length] as NodeSpec;
-    const connection = new RespConnection({ host: node.host, port: node.respPort });
+    const connection = new RespConnection({ host: node.host, port: node.respPort, replyTimeoutMs: REPLY_TIMEOUT_MS });
     this.#connections.push(connection);
     for (let value = 1; !this.#stopped; value += 1) {
       await this.#request(connection, ["SET", keyOf(id), String(value)], "OK");

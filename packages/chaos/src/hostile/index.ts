@@ -11,4 +11,4 @@
  * not tolerate Byzantine peers), or test TLS and ACLs.
  */
 export { attacks } from "./attacks/index.ts";
-export { type HostileResult, runHostile } from "./run.ts";
+export { type HostileResult, MEMORY_MIB_DEFAULT, runHostile } from "./run.ts";

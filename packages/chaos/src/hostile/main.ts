@@ -1,5 +1,5 @@
 /**
- * npm run hostile [-- --seed N --scale 0.1 --only TEXT --write]
+ * npm run hostile [-- --seed N --scale 0.1 --only TEXT --memory-mib N --write]
  *
  * Runs the attacks against a cluster of real processes, and prints one line for each. `--write` updates the table in
  * docs/inside/hostile-input.md. The exit code is 1 if a check failed.
@@ -7,7 +7,7 @@
 import { readFileSync, writeFileSync } from "node:fs";
 import { cpus, totalmem } from "node:os";
 import { parseArgs } from "node:util";
-import { attacks, type HostileResult, runHostile } from "./index.ts";
+import { attacks, type HostileResult, MEMORY_MIB_DEFAULT, runHostile } from "./index.ts";
 
 const REPORT = new URL("../../../../docs/inside/hostile-input.md", import.meta.url);
 const BEGIN = "<!-- measured: npm run hostile -- --write -->";
@@ -18,19 +18,21 @@ const { values } = parseArgs({
     seed: { type: "string", default: "1" },
     scale: { type: "string", default: "1" },
     only: { type: "string", default: "" },
+    "memory-mib": { type: "string", default: String(MEMORY_MIB_DEFAULT) },
     write: { type: "boolean", default: false },
   },
 });
 const chosen = attacks.filter(({ name }) => name.includes(values.only));
 const seed = Number(values.seed);
 const scale = Number(values.scale);
-if (chosen.length === 0 || !Number.isInteger(seed) || !(scale > 0)) {
+const memoryMib = Number(values["memory-mib"]);
+if (chosen.length === 0 || !Number.isInteger(seed) || !Number.isInteger(memoryMib) || !(scale > 0)) {
   console.error(
-    `--seed must be an integer, --scale a positive number, and --only part of one of these names: ${attacks.map(({ name }) => name).join("; ")}`,
+    `--seed and --memory-mib must be integers, --scale a positive number, and --only part of one of these names: ${attacks.map(({ name }) => name).join("; ")}`,
   );
   process.exit(2);
 }
-const result = await runHostile({ seed, scale, attacks: chosen }, (line) => console.log(line));
+const result = await runHostile({ seed, scale, attacks: chosen, memoryMib }, (line) => console.log(line));
 for (const failure of result.failures) console.error(`BROKEN: ${failure}`);
 console.log(
   `${result.rows.reduce((sum, { tried }) => sum + tried, 0)} attempts; ${result.acknowledged} writes of bystanders acknowledged, ` +
@@ -58,7 +60,7 @@ function table({ quiet, rows, acknowledged }: HostileResult): string {
     ]),
   );
   return (
-    `Seed ${seed}, scale ${scale}, Node ${process.versions.node}, ` +
+    `Seed ${seed}, scale ${scale}, ${memoryMib} MiB per node, Node ${process.versions.node}, ` +
     `${cpus().length} processors, ${Math.round(totalmem() / GIB)} GiB, attackers on the same machine. ` +
     `${acknowledged.toLocaleString("en")} writes of bystanders were acknowledged; none was lost after kill -9 of all nodes.\n\n` +
     line(["attack", "attempts", "outcomes", "bystanders' p50, ms", "p99", "max", "peak RSS, MiB", "CPU steal, %"]) +

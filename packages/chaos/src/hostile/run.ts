@@ -5,6 +5,8 @@ import { type Attack, Tally } from "./attack.ts";
 import { AttackerProcess } from "./attacker-process.ts";
 import { Bystanders } from "./bystanders.ts";
 
+/** The smallest round memory budget with which a node accepts everything that is within the limits. */
+export const MEMORY_MIB_DEFAULT = 3_072;
 const BYSTANDERS = 12;
 const QUIET_MS = 5_000;
 /** Warm-up time, which is not measured. After startup, leaders are still being balanced and the JIT is compiling. */
@@ -15,6 +17,8 @@ export interface HostileOptions {
   /** A multiplier for the size of the attacks. 1 is the full size. */
   readonly scale: number;
   readonly attacks: readonly Attack[];
+  /** The memory budget of each node. The run fails if the resident memory of a node exceeds it. */
+  readonly memoryMib?: number;
 }
 
 /** The result of one attack. The latencies are those of the bystanders' requests. */
@@ -27,7 +31,7 @@ interface HostileRow {
   readonly p50Ms: number;
   readonly p99Ms: number;
   readonly maxMs: number;
-  /** The peak resident memory of the attacked node. */
+  /** The highest resident memory of any node. */
   readonly peakMib: number;
   /** CPU steal time during the attack, in percent. High steal time raises all latencies. */
   readonly stealPercent: number;
@@ -46,7 +50,8 @@ export interface HostileResult {
 
 /** Starts three nodes with bystanders on all of them, and runs the attacks in sequence against the first node. */
 export async function runHostile(options: HostileOptions, print: (line: string) => void): Promise<HostileResult> {
-  const cluster = new ProcessCluster(await ProcessCluster.plan());
+  const { memoryMib: budgetMib = MEMORY_MIB_DEFAULT } = options;
+  const cluster = new ProcessCluster(await ProcessCluster.plan(), { args: () => ["--memory-mib", String(budgetMib)] });
   const attacker = new AttackerProcess();
   try {
     await cluster.startAll();
@@ -58,8 +63,7 @@ export async function runHostile(options: HostileOptions, print: (line: string) 
     const failures: string[] = [];
 
     const measure = async (name: string, what: string, run: () => Promise<Tally>): Promise<HostileRow> => {
-      const pid = cluster.process(target.name).pid;
-      resetPeakMemory(pid);
+      for (const pid of pids) resetPeakMemory(pid);
       bystanders.takeLatencies();
       const steal = new StealTime();
       const startedMs = performance.now();
@@ -80,13 +84,12 @@ export async function runHostile(options: HostileOptions, print: (line: string) 
         p50Ms,
         p99Ms,
         maxMs,
-        peakMib: Math.round(memoryMib(pid, "VmHWM")),
+        peakMib: Math.round(Math.max(...pids.map((pid) => memoryMib(pid, "VmHWM")))),
         stealPercent: Math.round(steal.takePercent() ?? 0),
       };
+      if (row.peakMib > budgetMib) tally.failures.add(`a node took ${row.peakMib} MiB, with a budget of ${budgetMib}`);
       for (const failure of tally.failures) failures.push(`${name}: ${failure}`);
-      print(
-        `${name}: ${row.tried} in ${row.seconds} s, bystanders' p99 ${row.p99Ms} ms, max ${row.maxMs} ms, ${row.peakMib} MiB, CPU steal ${row.stealPercent} %, ${JSON.stringify(row.outcomes)}`,
-      );
+      print(lineOf(row));
       return row;
     };
 
@@ -111,5 +114,8 @@ export async function runHostile(options: HostileOptions, print: (line: string) 
     await cluster.dispose();
   }
 }
+
+const lineOf = (row: HostileRow): string =>
+  `${row.name}: ${row.tried} in ${row.seconds} s, bystanders' p99 ${row.p99Ms} ms, max ${row.maxMs} ms, ${row.peakMib} MiB, CPU steal ${row.stealPercent} %, ${JSON.stringify(row.outcomes)}`;
 
 const round = (value: number): number => Math.round(value * 100) / 100;

@@ -20,13 +20,15 @@ async function send(port: number, { target }: AttackContext, bytes: Uint8Array, 
 /** Builds a valid pipeline of random commands, on keys that the bystanders do not use. */
 function pipeline(random: Random): Buffer {
   const key = (): string => `hostile:${random.below(50)}`;
+  // Most offsets are beyond the limit. Valid ones are small, or every GET of the key would return hundreds of megabytes.
+  const offset = (): number => (random.chance(0.1) ? random.below(65_536) : 2 ** 32 + random.u32());
   const commands: (() => (string | Uint8Array)[])[] = [
     () => ["SET", key(), randomBytes(random, random.below(200))],
     () => ["GET", key()],
     () => ["MSET", "{h}1", "a", "{h}2", "b"],
     () => ["INCRBY", key(), String(random.u32())],
-    () => ["SETRANGE", key(), String(random.u32()), "x"],
-    () => ["BITFIELD", key(), "SET", "u8", `#${random.u32()}`, "255"],
+    () => ["SETRANGE", key(), String(offset()), "x"],
+    () => ["BITFIELD", key(), "SET", "u8", `#${offset()}`, "255"],
     () => ["EXPIRE", key(), String(random.u32())],
     () => ["MULTI"],
     () => ["EXEC"],
@@ -71,11 +73,10 @@ const oversized: readonly (() => Buffer)[] = [
   () => huge(2 * MIB),
   () => Buffer.concat([huge(MIB), Buffer.from("\r\nPING\r\n")]),
   () => Buffer.from(encodeCommand(["SET", "k".repeat(100_000), "v"])),
-  () => Buffer.from(encodeCommand(["SET", "hostile:large", huge(8 * MIB + 1)])),
-  () => Buffer.from(encodeCommand(["SET", "hostile:large", huge(64 * MIB)])),
-  () => Buffer.from(encodeCommand(["MGET", ...Array.from({ length: 20_000 }, (_, n) => `{h}${n}`)])),
-  () => Buffer.from(encodeCommand(["SETRANGE", "hostile:large", "536870911", "x"])),
-  () => Buffer.from(encodeCommand(["SETBIT", "hostile:large", "4294967295", "1"])),
+  () => Buffer.from(encodeCommand(["SET", "hostile:large", huge(128 * MIB + 1)])),
+  () => Buffer.from(`*1100001\r\n$4\r\nMGET\r\n${"$1\r\nk\r\n".repeat(1_100_000)}`),
+  () => Buffer.from(encodeCommand(["SETRANGE", "hostile:large", "536870912", "x"])),
+  () => Buffer.from(encodeCommand(["SETBIT", "hostile:large", "4294967296", "1"])),
   () => Buffer.from(`*3\r\n${"$-1\r\n".repeat(3)}`),
   () => Buffer.from(`${"*1\r\n".repeat(100_000)}`),
   () => Buffer.from("\r\n".repeat(1_000_000)),
