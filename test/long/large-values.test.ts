@@ -1,16 +1,15 @@
 import { randomBytes } from "node:crypto";
-import { RespError, type RespValue } from "@sherd/client";
 import { expect, test } from "vitest";
-import { COMMAND_VALUES_BYTES_MAX } from "../../packages/server/src/core/base/index.ts";
+import { COMMAND_LIMITS } from "../../packages/server/src/core/execution/state-machine/index.ts";
 import { TestCluster } from "../harness/cluster.ts";
 import type { Forwarders } from "../harness/forwarders.ts";
 
 const CACHE_MIB = 8;
 const MIB = 1 << 20;
-/** This many values exceed what one command may read plus the size of the cache. */
+/** This many values far exceed the size of the cache. */
 const COUNT = 100;
-/** The memory limit: the cache, one command's values, and two engine reads of values whose lengths are unknown. */
-const BYTES_MAX = (CACHE_MIB + 16) * MIB + COMMAND_VALUES_BYTES_MAX;
+/** The memory limit: the cache, the values with their changed copies, and two engine reads of values whose lengths are unknown. */
+const BYTES_MAX = (CACHE_MIB + 16 + 2 * COUNT) * MIB;
 const KEYS = Array.from({ length: COUNT }, (_, n) => `{large}${n}`);
 
 async function numbers(node: Forwarders): Promise<Record<string, number>> {
@@ -18,13 +17,7 @@ async function numbers(node: Forwarders): Promise<Record<string, number>> {
   return Object.fromEntries(text.split("\r\n").map((line) => [line.split(":")[0], Number(line.split(":")[1])]));
 }
 
-async function refusal(answer: Promise<RespValue>): Promise<string> {
-  const reply = await answer;
-  expect(reply).toBeInstanceOf(RespError);
-  return (reply as RespError).message;
-}
-
-test("commands over 100 values of 1 MiB that are not in memory hold a bounded part of them", async () => {
+test("commands over 100 values of 1 MiB that are not in memory fetch only the values that they need", async () => {
   const cluster = await TestCluster.start({ nodes: 1, shards: 1, args: () => ["--cache-mib", String(CACHE_MIB)] });
   const value = randomBytes(MIB);
   const writer = cluster.forwarders();
@@ -40,13 +33,10 @@ test("commands over 100 values of 1 MiB that are not in memory hold a bounded pa
   expect(await node.call(["EXISTS", ...KEYS])).toBe(COUNT);
   // The commands so far needed no values.
   expect((await numbers(node))["store_cache_bytes_peak"]).toBeLessThan(MIB);
-  expect(await refusal(node.call(["MGET", ...KEYS]))).toMatch(/ask for fewer keys at a time|SHERD_VALUES_TOO_LARGE/);
-
-  expect(await node.call(["MGET", ...KEYS.slice(0, 15)])).toHaveLength(15);
+  expect(await node.call(["MGET", ...KEYS])).toHaveLength(COUNT);
   expect(await node.call(["MULTI"])).toBe("OK");
   for (const key of KEYS) expect(await node.call(["APPEND", key, "x"])).toBe("QUEUED");
-  expect(await refusal(node.call(["EXEC"]))).toMatch(/SHERD_VALUES_TOO_LARGE/);
-  expect(await node.call(["STRLEN", KEYS[0] as string])).toBe(MIB);
+  expect(await node.call(["EXEC"])).toEqual(KEYS.map(() => MIB + 1));
   expect(await node.call(["DEL", ...KEYS])).toBe(COUNT);
   expect(await node.call(["DBSIZE"])).toBe(0);
 
@@ -54,5 +44,5 @@ test("commands over 100 values of 1 MiB that are not in memory hold a bounded pa
   expect(after["store_pinned_bytes"]).toBe(0);
   expect(after["store_cache_bytes_peak"]).toBeGreaterThan(CACHE_MIB * MIB);
   expect(after["store_cache_bytes_peak"]).toBeLessThan(BYTES_MAX);
-  expect(after["limit_command_values_bytes"]).toBe(COMMAND_VALUES_BYTES_MAX);
+  expect(after["limit_command_values_bytes"]).toBe(COMMAND_LIMITS.valuesBytesMax);
 });

@@ -21,8 +21,7 @@ export const keyspaceCommands: readonly CommandSpec[] = [
     {
       name: "keys",
       syntax: "KEYS pattern",
-      summary:
-        "Returns all keys that match a pattern. The limit is 32 MiB, or about 280,000 short keys; use SCAN for more.",
+      summary: "Returns all keys that match a pattern. The limit is 512 MiB; use SCAN for more.",
       since: "1.0.0",
       arity: 2,
       flags: ["readonly"],
