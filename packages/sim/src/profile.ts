@@ -1,4 +1,4 @@
-import { PAGING, type Paging } from "sherd/core/base";
+import { type LargeRequestLimits, PAGING, type Paging } from "sherd/core/base";
 import { LARGE_REPLY_LIMITS, type LargeReplyLimits, ROW_WORK_BYTES } from "sherd/core/execution/admission";
 import { CLIENT_SESSION_LIMITS, type ClientSessionLimits } from "sherd/core/execution/state-machine";
 import type { EngineKind } from "./engine/index.ts";
@@ -64,6 +64,8 @@ export function drawProfile(random: Random, name = "default"): Profile {
   const repeaters = random.stream("repeaters").chance(share) ? count : 0;
   const transactions = random.stream("transactions").chance(kind.transactions ?? 1 / 3);
   const limits = random.stream("limits");
+  const parts = random.stream("parts");
+  const hasParts = parts.chance(kind.parts ?? 0);
   const calm = kind.faults.length === 0;
   const profile: Profile = {
     network: drawNetwork(random, kind.network),
@@ -75,6 +77,7 @@ export function drawProfile(random: Random, name = "default"): Profile {
     sizes: {
       ...drawSizes(random, compacting),
       ...(limits.chance(0.4) ? drawTinyLimits(limits, calm) : { paging: drawPaging(random.stream("paging")) }),
+      ...(hasParts && { largeRequests: drawLargeRequests(parts) }),
       ...(repeaters > 0 && { clientSessions: drawSessionLimits(random.stream("sessions")) }),
     },
     diskWriteMs: random.chance(0.3) ? [2, 30] : [0.1, 1],
@@ -127,6 +130,13 @@ const drawPaging = (random: Random): Paging => ({
   rowBytesMax: random.pick([128, 512, 1_024]),
   editedRowBytesMax: random.pick([8, 64]),
   stringPageBytes: random.pick([64, 256]),
+});
+
+/** Makes long values and most transactions large. */
+const drawLargeRequests = (random: Random): LargeRequestLimits => ({
+  wholeBytesMax: random.pick([30, 60, 200]),
+  partBytes: random.pick([24, 128, 512]),
+  extraMs: 1_000,
 });
 
 /** Draws the limits of client sessions. Half of the runs use the production limits, so no session expires early. */

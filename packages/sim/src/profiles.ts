@@ -30,6 +30,8 @@ export interface ProfileKind {
   readonly targeted?: Readonly<Record<string, number>>;
   /** Clients write so much and for so long that a node needs a snapshot after a few seconds of downtime. */
   readonly compacting?: true;
+  /** The share of runs in which ordinary writes are large enough to be forwarded and logged in parts. */
+  readonly parts?: number;
   /** All limits of a node are tiny. */
   readonly tight?: true;
   /** The disks of a majority may be corrupted. */
@@ -60,6 +62,17 @@ export const PROFILES: Readonly<Record<string, ProfileKind>> = {
     targeted: { "answers lost": 0.7, "restart to lead": 0.7, "at a batch's step": 0.4 },
     transactions: 0.6,
     repeaters: { share: 0.7, count: 1 },
+    parts: 0.2,
+  },
+  parts: {
+    what: "writes that travel in parts, with crashes, partitions, snapshots and retries",
+    faults: OF_MEMBERS,
+    share: 0.7,
+    network: "any",
+    leveldb: 0.3,
+    targeted: { "answers lost": 0.7, "restart to lead": 0.7 },
+    repeaters: { share: 0.7, count: 1 },
+    parts: 1,
   },
   calm: { what: "no faults", faults: [], share: 0, network: "good", leveldb: 0.5 },
   swarm: {

@@ -1,4 +1,4 @@
-import { LEVEL_2 } from "sherd/core/base";
+import { LARGE_REQUEST_LIMITS, LEVEL_2 } from "sherd/core/base";
 import type { CommandContext } from "sherd/core/execution/commands";
 import { replaceMethods, type Sabotage } from "../node/index.ts";
 import type { Bug } from "./bug.ts";
@@ -13,7 +13,7 @@ const inTransactions = (change: Partial<CommandContext>, names: readonly string[
   },
 });
 
-/** The bugs of format level 2 that level 3 fixes. */
+/** The bugs of format level 2 that level 3 fixes, and bugs in large requests. */
 export const level3Bugs: readonly Bug[] = [
   {
     name: "client-in-node-session",
@@ -45,6 +45,28 @@ export const level3Bugs: readonly Bug[] = [
     make: () => inTransactions({ level: LEVEL_2 }, ["watch"]),
     profile: "calm",
     commandNames: ["set", "watch"],
+    foundBySeed: 1n,
+  },
+  {
+    name: "large-write-overtaken",
+    what: "a connection starts its next command while a large write is still being logged in parts",
+    make: () => ({ node: (node) => replaceMethods(node, { largeRequests: LARGE_REQUEST_LIMITS }) }),
+    profile: "parts",
+    foundBySeed: 1n,
+  },
+  {
+    name: "staged-parts-not-stored",
+    what: "the parts of a large write are kept only in memory, so a restart or a snapshot loses them",
+    make: () => ({
+      store(store) {
+        for (const keyspace of store.keyspaces) {
+          const put = keyspace.putSystem.bind(keyspace);
+          keyspace.putSystem = (name, bytes) => (name.startsWith("staged:") ? undefined : put(name, bytes));
+        }
+        return store;
+      },
+    }),
+    profile: "parts",
     foundBySeed: 1n,
   },
 ];

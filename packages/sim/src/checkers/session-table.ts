@@ -1,11 +1,13 @@
 import type { GroupId } from "sherd/core/base";
-import { DATABASES, databaseOf, isInAnySlots } from "sherd/core/base";
+import { concatBytes, DATABASES, databaseOf, isInAnySlots, latin1 } from "sherd/core/base";
 import { commandByOpcode } from "sherd/core/execution/commands";
 import {
   CLIENT_SESSION_LIMITS,
   type ClientSessionLimits,
   type CommandOrigin,
   type CommandView,
+  decodeAssembledCommand,
+  decodeCommandPart,
   decodeSessionNumber,
   EntryDecoder,
   NO_CHAIN,
@@ -77,6 +79,8 @@ interface Group {
   readonly retries: Map<number, readonly Retry[]>;
   /** Maps logical database numbers, which clients use, to physical ones. */
   readonly databases: number[];
+  /** The parts of the large commands that have not run, by id. */
+  readonly parts: Map<string, Uint8Array[]>;
   next: number;
   logTimeMs: number;
 }
@@ -171,6 +175,7 @@ export class SessionTable {
         firstIndexes: new Map(),
         retries: new Map(),
         databases: Array.from({ length: DATABASES }, (_, number) => number),
+        parts: new Map(),
         next: BOOTSTRAP.index + 1,
         logTimeMs: 0,
       };
@@ -221,6 +226,7 @@ function commandsOf(group: Group, entry: Entry, onDue: (command: CommandView, pl
   const commands: Logged[] = [];
   for (let position = 0; decoder.next(); position += 1) {
     const { command } = decoder;
+    assemble(group, command);
     const { opcode, session, sequence, chain, isFromClient } = command;
     const isDue = session === NO_SESSION || admit(group, entry.index, command);
     if (isDue) onDue(command, entry.index * PLACES + position);
@@ -260,6 +266,18 @@ function runOperation(
   } else if (opcode === Opcode.swap) {
     swap(group.databases, ...(args[0] as unknown as [number, number]));
     changes.hasUncertainSwap ||= mayBeRefused;
+  }
+}
+
+/** Collects parts, and replaces the operation that runs them by their command. A leader never omits a part. */
+function assemble({ parts }: Group, command: CommandView): void {
+  if (command.opcode === Opcode.stagePart) {
+    const { id, bytes } = decodeCommandPart(command.args);
+    parts.set(latin1(id), [...(parts.get(latin1(id)) ?? []), bytes]);
+  } else if (command.opcode === Opcode.runStaged) {
+    const id = latin1(command.args[0] as Uint8Array);
+    Object.assign(command, decodeAssembledCommand(concatBytes(parts.get(id) ?? [])));
+    parts.delete(id);
   }
 }
 

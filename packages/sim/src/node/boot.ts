@@ -210,6 +210,7 @@ export class Boot {
           waitFromWorkBytes: this.#options.random.stream("waits").pick([0, 0, 50_000]),
         },
         admissionLimits: sizes.admission,
+        largeRequests: sizes.largeRequests,
         // Commands are short here, so a node counts as busy much sooner.
         busyLimits: { noticeMs: 10, clockCheckBytes: 8_192 },
       },

@@ -1,5 +1,5 @@
 import { createHash } from "node:crypto";
-import { assert, LEVEL_NEWEST, type Level, type Paging, SherdError } from "sherd/core/base";
+import { assert, type LargeRequestLimits, LEVEL_NEWEST, type Level, type Paging, SherdError } from "sherd/core/base";
 import type { AdmissionLimits, LargeReplyLimits } from "sherd/core/execution/admission";
 import type { ScriptEngine } from "sherd/core/execution/scripting";
 import type { ClientSessionLimits, CommandLimits, SessionLimits } from "sherd/core/execution/state-machine";
@@ -34,6 +34,7 @@ export interface Sizes {
   readonly sessions?: SessionLimits;
   readonly clientSessions?: ClientSessionLimits;
   readonly admission?: AdmissionLimits;
+  readonly largeRequests?: LargeRequestLimits;
   readonly command?: CommandLimits;
   readonly paging?: Paging;
   readonly replies?: LargeReplyLimits;
