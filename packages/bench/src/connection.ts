@@ -68,6 +68,7 @@ class FakeNode {
       mapIsCurrent: true,
       requestLimits: REQUEST_LIMITS,
       largeRequests: LARGE_REQUEST_LIMITS,
+      meter: { add: () => {} },
       map: undefined as never,
       shardOf: () => groupId(1),
       leaderOf: () => undefined,

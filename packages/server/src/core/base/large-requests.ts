@@ -37,3 +37,9 @@ export function encodedBytesOf(args: readonly Uint8Array[]): number {
 
 export const isLargeRequest = (args: readonly Uint8Array[], { wholeBytesMax }: LargeRequestLimits): boolean =>
   args.length > WHOLE_ARGUMENTS_MAX || encodedBytesOf(args) > wholeBytesMax;
+
+/**
+ * Estimates the work of decoding, validating or encoding a request of this size, for `WorkMeter`. A request may consist
+ * of very short arguments, each of which costs far more than its bytes.
+ */
+export const handlingWorkOf = (requestBytes: number): number => 32 * requestBytes;

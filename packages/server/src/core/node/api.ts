@@ -1,5 +1,5 @@
 import { type GroupId, type LargeRequestLimits, type NodeId, type RequestLimits, type Slot } from "../base/index.ts";
-import type { AdmissionControl } from "../execution/admission/index.ts";
+import { type AdmissionControl, type WorkMeter } from "../execution/admission/index.ts";
 import type { Reply } from "../execution/commands/index.ts";
 import type { ClusterMap, ClusterSettings } from "../replication/cluster/index.ts";
 import type { LeaderHint } from "../replication/leadership/index.ts";
@@ -49,6 +49,8 @@ export interface NodeApi {
   /** What clients may send at the cluster's format level. The limits rise when an upgrade finishes. */
   readonly requestLimits: RequestLimits;
   readonly largeRequests: LargeRequestLimits;
+  /** The caller reports work here that may block the event loop for long, so that the node keeps its leaderships. */
+  readonly meter: Pick<WorkMeter, "add">;
   /**
    * Like `execute`, but the coordinator runs the command, so its keys may be in any shards. A request that a shard has
    * answered with NEEDS_COORDINATOR must be sent here. `redirect` and `stale` are ignored.

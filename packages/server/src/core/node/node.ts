@@ -9,7 +9,7 @@ import {
   type Slot,
 } from "../base/index.ts";
 import type { Env } from "../env/index.ts";
-import type { AdmissionControl } from "../execution/admission/index.ts";
+import { type AdmissionControl, type WorkMeter } from "../execution/admission/index.ts";
 import { errorReply, type Reply, SLOT_NOT_SERVED } from "../execution/commands/index.ts";
 import { NO_SCRIPT } from "../execution/scripting/index.ts";
 import type { RaftCore } from "../raft/index.ts";
@@ -44,6 +44,7 @@ export class Node implements NodeApi {
   readonly admission: AdmissionControl;
   readonly components: NodeComponents;
   readonly largeRequests: LargeRequestLimits;
+  readonly meter: WorkMeter;
   requestLimits: RequestLimits;
 
   constructor(options: NodeOptions) {
@@ -53,6 +54,7 @@ export class Node implements NodeApi {
     this.log = options.log;
     this.components = wireNode(options);
     this.admission = this.components.admission;
+    this.meter = this.components.busy.meter;
     this.largeRequests = this.components.largeRequests;
     // The limits of a new cluster apply before its groups have raised their level. Its first writes wait for that.
     const currentLimits = (): RequestLimits => {

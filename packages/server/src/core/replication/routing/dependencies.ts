@@ -23,6 +23,8 @@ export interface RoutingDependencies {
      */
     levelOf(node: NodeId): Level | undefined;
   };
+  /** Handling a large request blocks the event loop, which the node must tell its peers. */
+  readonly busy: { readonly meter: { add(bytes: number): void } };
   readonly largeRequests: LargeRequestLimits;
   readonly admission: { readonly replies: ReplyMemory };
   /** Runs the requests for the coordinator's group while this node leads it. */

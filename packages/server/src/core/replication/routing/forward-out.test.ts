@@ -75,6 +75,7 @@ beforeEach(() => {
     env: { monotonicMs: () => now, requestIteration: () => {} },
     upgrade: { obstacleTo: () => undefined, levelOf: () => 3 },
     largeRequests: LARGE,
+    busy: { meter: { add: () => {} } },
     numbers: { next: () => ++number },
     hints: { reachableLeader: () => leader, eligibility: new LeaderEligibility(new ClockSkewMonitor()) },
   };

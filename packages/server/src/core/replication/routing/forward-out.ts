@@ -1,6 +1,8 @@
 import {
+  encodedBytesOf,
   FORWARDS_INFLIGHT_MAX,
   type GroupId,
+  handlingWorkOf,
   isLargeRequest,
   LEADERLESS_HOLD_MS,
   mark,
@@ -353,6 +355,7 @@ export class ForwardOut {
 
   #complete(stream: Stream, write: Write, reply: Reply): void {
     this.#remove(stream, write);
+    if (stream.extraMs > 0) this.#dependencies.busy.meter.add(handlingWorkOf(encodedBytesOf(write.args)));
     write.request.complete(reply);
   }
 

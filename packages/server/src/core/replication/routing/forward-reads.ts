@@ -7,7 +7,10 @@ import type { RoutingDependencies } from "./dependencies.ts";
 import { FORWARD_OVERTAKEN_MS, FORWARD_RETRY_MS } from "./limits.ts";
 import type { Offer, ReplyReceiver } from "./reply-receiver.ts";
 
-export type ForwardDependencies = Pick<RoutingDependencies, "env" | "numbers" | "hints" | "upgrade" | "largeRequests">;
+export type ForwardDependencies = Pick<
+  RoutingDependencies,
+  "env" | "numbers" | "hints" | "upgrade" | "largeRequests" | "busy"
+>;
 /** Sends a command to a node, which may be this one. */
 export type Deliver = (to: NodeId, forward: Forward) => void;
 /** Returns requests that certainly had no effect to the router. */

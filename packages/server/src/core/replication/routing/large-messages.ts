@@ -1,4 +1,4 @@
-import { mark, type NodeId, REQUEST_MS_MAX } from "../../base/index.ts";
+import { handlingWorkOf, mark, type NodeId, REQUEST_MS_MAX } from "../../base/index.ts";
 import type { Env, PeerLinks } from "../../env/index.ts";
 import { encodeMessagePart, type MessagePart } from "../messages/index.ts";
 
@@ -9,6 +9,7 @@ export interface LargeMessagesDependencies {
   readonly env: Pick<Env, "monotonicMs" | "requestIteration">;
   readonly links: PeerLinks;
   readonly numbers: { next(): number };
+  readonly busy: { readonly meter: { add(bytes: number): void } };
   readonly largeRequests: { readonly partBytes: number };
 }
 
@@ -84,6 +85,7 @@ export class LargeMessages {
     transfer.heardMs = this.#deps.env.monotonicMs();
     if (transfer.offset < totalBytes) return undefined;
     this.#incoming.delete(from);
+    this.#deps.busy.meter.add(handlingWorkOf(totalBytes));
     return transfer.bytes;
   }
 

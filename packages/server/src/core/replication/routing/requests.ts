@@ -1,5 +1,7 @@
 import {
+  encodedBytesOf,
   type GroupId,
+  handlingWorkOf,
   isLargeRequest,
   LEADERLESS_HOLD_MS,
   LEVEL_3,
@@ -201,9 +203,10 @@ export class Requests {
 
   #deliver(to: NodeId, forward: Forward): void {
     if (to === this.#dependencies.self) this.onForward(to, forward);
-    else if (isLargeRequest(forward.args, this.#dependencies.largeRequests))
+    else if (isLargeRequest(forward.args, this.#dependencies.largeRequests)) {
+      this.#dependencies.busy.meter.add(handlingWorkOf(encodedBytesOf(forward.args)));
       this.largeMessages.send(to, encodeForward(forward));
-    else this.#dependencies.links.send(to, encodeForward(forward), undefined, true);
+    } else this.#dependencies.links.send(to, encodeForward(forward), undefined, true);
     this.#dependencies.env.requestIteration();
   }
 

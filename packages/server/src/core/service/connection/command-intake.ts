@@ -1,4 +1,4 @@
-import { LEVEL_NEWEST } from "../../base/index.ts";
+import { handlingWorkOf, LEVEL_NEWEST } from "../../base/index.ts";
 import type { User } from "../../execution/acl/index.ts";
 import type { ScheduledWork } from "../../execution/admission/index.ts";
 import {
@@ -185,6 +185,7 @@ export class CommandIntake {
 
   #startParsed(): boolean {
     const parser = this.#parser;
+    if (parser.isLarge) this.#node.meter.add(handlingWorkOf(parser.to(parser.argCount - 1) - parser.from(0)));
     const spec = findCommand(parser.source, parser.from(0), parser.to(0));
     return spec === once ? this.#startOnce(once) : this.#checkAndStart(spec, 0, undefined);
   }

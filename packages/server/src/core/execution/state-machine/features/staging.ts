@@ -1,4 +1,4 @@
-import { ByteReader, ByteWriter, bytesEqual, mark } from "../../../base/index.ts";
+import { ByteReader, ByteWriter, bytesEqual, handlingWorkOf, mark } from "../../../base/index.ts";
 import { errorReply, OK, type Reply } from "../../commands/index.ts";
 import { NO_LIMITS } from "../command-limits.ts";
 import { type CommandPart, decodeAssembledCommand, decodeCommandPart } from "../command-parts.ts";
@@ -75,6 +75,7 @@ export class StagingFeature implements ShardFeature<Operation> {
     const staged = this.#withId(command.args[0] as Uint8Array);
     if (staged === undefined || staged.receivedBytes < staged.bytes.length) return;
     mark("staging: command assembled");
+    this.#state.context.meter.add(handlingWorkOf(staged.bytes.length));
     const { opcode, args } = decodeAssembledCommand(staged.bytes);
     command.opcode = opcode;
     command.args = args;

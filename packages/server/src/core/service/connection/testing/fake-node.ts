@@ -77,6 +77,7 @@ export const hexId = (n: number): NodeId => nodeId(n.toString(16).padStart(40, "
  */
 export class FakeNode implements NodeApi {
   requestLimits: RequestLimits = REQUEST_LIMITS;
+  readonly meter: NodeApi["meter"] = { add: () => {} };
   largeRequests: LargeRequestLimits = LARGE_REQUEST_LIMITS;
   readonly id: NodeId;
   map: ClusterMap;

@@ -1,4 +1,4 @@
-import { assert, inDatabase, LEVEL_NEWEST } from "../../../base/index.ts";
+import { assert, handlingWorkOf, inDatabase, LEVEL_NEWEST } from "../../../base/index.ts";
 import {
   arityFits,
   type CommandSpec,
@@ -294,6 +294,7 @@ export class Transactions implements HeldTransaction {
       multi.crossSlotError !== undefined || multi.needsCoordinator || dispatcher.scripts.skipsShard(multi.script);
     const group = isCoordinated ? COORDINATOR : node.shardOf(multi.location.slot);
     if (group === undefined) return SLOT_NOT_SERVED;
+    this.#shared.node.meter.add(handlingWorkOf(multi.encoder.bytes));
     const argument = multi.encoder.finish(versions, untilMs, multi.namesDatabases);
     if (argument.length > multi.limits.transactionBytesMax) return transactionTooLarge(multi.limits);
     const { user, spec: shardSpec, location, queue } = multi;

@@ -1,6 +1,7 @@
 import { expect, test } from "vitest";
-import { keyspaceId, SLOT_COUNT, slot, utf8Bytes } from "../../../base/index.ts";
+import { KEY_BYTES_MAX, keyspaceId, SLOT_COUNT, slot, utf8Bytes } from "../../../base/index.ts";
 import type { Row, RowHead } from "../types.ts";
+import { wordOf } from "./arena.ts";
 import type { KeyIndex } from "./key-index.ts";
 import { At, DELETED, expiryAt, Flag, keyAt, kindIn, payloadOf, sizeAt, versionAt } from "./row-layout.ts";
 import { ABSENT, COLD, type Frozen, Rows, UNKNOWN } from "./rows.ts";
@@ -407,4 +408,27 @@ test("an expiry is written to the index once, and deleted from it with its row",
   put("comes back", 0);
   put("comes back", 100);
   expect(flush()).toEqual(["-moves@100", "-goes@100", "-comes back@100", "+moves@300", "+comes back@100"]);
+});
+
+test("keys of every length up to the limit are told apart", () => {
+  const rows = new Rows({ seeds: [1, 2], headValueBytesMax: 100, keyIndexBytesMax: PLENTY });
+  const keyIndex = rows.addKeyIndex(keyspaceId(1), false);
+  const lengths = [0, 1, 2_047, 2_048, 2_049, 4_096, KEY_BYTES_MAX - 1, KEY_BYTES_MAX];
+  const find = (length: number): number => {
+    rows.key.readText("k".repeat(length));
+    return rows.find(keyIndex, slot(1));
+  };
+  for (const length of lengths) {
+    find(length);
+    rows.load(keyIndex, slot(1), { kind: 1, version: length, expiresAtMs: 2 ** 52, payload: utf8Bytes("v") }, true);
+  }
+  for (const length of lengths) {
+    const address = find(length);
+    const [block, at] = [rows.arena.of(address), wordOf(address)];
+    expect([keyAt(block, at).length, versionAt(block.words, at), expiryAt(block.words, at)]).toEqual([
+      length,
+      length,
+      2 ** 52,
+    ]);
+  }
 });
