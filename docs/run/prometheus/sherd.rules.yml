@@ -71,6 +71,13 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} is not connected to {{ $labels.peer }}"
           description: Both nodes are running. Check the network, firewalls and the nodes' certificates.
+      - alert: SherdBatchStuck
+        expr: sherd_batch_locks_held_seconds > 10 and on (job, instance, shard) sherd_raft_role{role="leader"} == 1
+        for: 30s
+        labels: { severity: critical }
+        annotations:
+          summary: A cross-shard transaction has locked keys in shard {{ $labels.shard }} for {{ $value | humanizeDuration }}
+          description: Commands on those keys wait or fail until the coordinator has a leader that can reach the shard. Run `sherd status`.
       - alert: SherdClockOff
         expr: abs(sherd_clock_offset_seconds) > 1
         for: 5m

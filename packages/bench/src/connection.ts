@@ -97,6 +97,7 @@ class FakeNode {
       warnRateLimited: () => {},
       requestIteration: () => {},
       changeMembers: () => undefined,
+      atomicReads: { reads: 0, conflicts: 0 },
       changeSettings: () => undefined,
       finishUpgrade: () => undefined,
       onIterationEnd: (listener) => void this.#listeners.push(listener),

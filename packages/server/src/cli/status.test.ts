@@ -1,5 +1,6 @@
 import { expect, test } from "vitest";
 import { LEVEL_NEWEST, type Level } from "../core/base/index.ts";
+import { editMap } from "../core/replication/cluster/index.ts";
 import { bootstrapPlan } from "../daemon/plan.ts";
 import { summarize } from "../daemon/status-summary.ts";
 import { fileWith, statusOf } from "../daemon/testing/status-replies.ts";
@@ -36,4 +37,25 @@ test.each([
   ["an upgraded cluster has no quorum", NEW, [NEW, undefined, undefined]],
 ])("status does not warn when %s", (_, level, marked) => {
   expect(statusText(level, marked)).not.toContain("WARNING");
+});
+
+test("status shows the coordinator apart from the shards, and sums the cross-shard work of all nodes", () => {
+  const plan = bootstrapPlan(fileWith([1, 2, 3]));
+  const map = editMap(plan, { expected: 0, newShard: { nodes: [...plan.nodes.keys()], isCoordinator: true } }, 1);
+  const numbers = {
+    coordinator_requests_total: 40,
+    coordinator_batches_total: 16,
+    coordinator_batch_requests_max: 9,
+    coordinator_retries_total: 1,
+    atomic_reads_total: 10,
+  };
+  const replies = [...map.nodes.keys()].map(
+    (node) => [node, { ...statusOf(map, node), numbers, commands: 400 }] as const,
+  );
+  const status = summarize(map, new Map(replies));
+  expect([status.groups.map(({ group }) => group), status.coordinator?.group]).toEqual([[0, 1, 2], 3]);
+  expect(formatStatus(status)).toMatch(/^coordinator +- +node-1 +3 /m);
+  expect(formatStatus(status)).toContain(
+    "Cross-shard requests: 150 (12.5% of all commands). Batches: 48. Requests per batch: 2.5 on average, 9 at most. Retries: 3.",
+  );
 });

@@ -3,6 +3,7 @@ import { LEVEL_NEWEST, META_GROUP } from "../core/base/index.ts";
 import {
   allGroupsOf,
   type ClusterStatus,
+  type CrossShardSummary,
   type GroupSummary,
   needsUpgradeTo,
   type ReplicaSummary,
@@ -94,6 +95,7 @@ export function formatStatus(status: ClusterStatus): string {
     ...table([["SHARD", "SLOTS", "LEADER", "TERM", "REPLICAS (entries behind)"], ...groups]),
     "",
     verdict,
+    ...(status.crossShard === undefined ? [] : [describeCrossShard(status.crossShard)]),
     ...(status.rebalancing ? ["Replicas are still being moved. `sherd wait --ready` waits until that is done."] : []),
     ...(needsUpgradeTo(LEVEL_NEWEST, status) ? ["", UPGRADE_WARNING] : []),
     "",
@@ -104,6 +106,17 @@ export function formatStatus(status: ClusterStatus): string {
 function levelOf({ groups }: ClusterStatus): string {
   const lowest = Math.min(...groups.map(({ level }) => level ?? LEVEL_NEWEST));
   return lowest < LEVEL_NEWEST ? `, format level ${lowest} (see \`sherd cluster upgrade\`)` : "";
+}
+
+function describeCrossShard(summary: CrossShardSummary): string {
+  const { commands, coordinated, atomicReads, batches, batchRequestsMax, retries } = summary;
+  const requests = coordinated + atomicReads;
+  // Requests over gRPC, and commands of nodes that have restarted since, are missing from `commands`.
+  const share = ((100 * requests) / Math.max(commands, requests)).toFixed(1);
+  const all = `Cross-shard requests: ${requests} (${share}% of all commands).`;
+  if (batches === 0) return all;
+  const sizes = `${(coordinated / batches).toFixed(1)} on average, ${batchRequestsMax} at most`;
+  return `${all} Batches: ${batches}. Requests per batch: ${sizes}. Retries: ${retries}.`;
 }
 
 function describeSlots(group: GroupSummary): string {

@@ -69,7 +69,14 @@ export async function openFronts(
     open.push(await startResp(connections, { ...at(addresses.respPort), redirect: false }));
     open.push(await startResp(connections, { ...at(addresses.clusterPort), redirect: true }));
     open.push(await startGrpc(node, { ...at(addresses.grpcPort), ...grpcOptions(config, grpc), access }));
-    open.push(await startHttp(node, { ...at(addresses.httpPort), metrics, access }));
+    open.push(
+      await startHttp(node, {
+        ...at(addresses.httpPort),
+        metrics,
+        access,
+        commandCount: () => connections.commands,
+      }),
+    );
   } catch (error) {
     await close();
     throw error;

@@ -26,6 +26,22 @@ export interface ClusterStatus {
   readonly groups: readonly GroupSummary[];
   /** The coordinator's shard, which has no slots. Undefined until the cluster is at format level 3. */
   readonly coordinator?: GroupSummary | undefined;
+  /** Undefined if no reachable node has seen a cross-shard request. */
+  readonly crossShard?: CrossShardSummary | undefined;
+}
+
+/** Counts since each node started, summed over the nodes that replied. */
+export interface CrossShardSummary {
+  /** All commands of Redis clients. */
+  readonly commands: number;
+  /** The requests that the coordinator has run. A transaction is one request. */
+  readonly coordinated: number;
+  /** The reads of several shards that began without the coordinator. */
+  readonly atomicReads: number;
+  readonly batches: number;
+  readonly batchRequestsMax: number;
+  /** The batches that had to run again. */
+  readonly retries: number;
 }
 
 export interface NodeSummary {
@@ -81,6 +97,7 @@ export type NodeReport = Omit<NodeStatus, "problems" | "levels" | "groups"> & {
   readonly groups: readonly ReplicaReport[];
   readonly problems?: readonly NodeProblem[] | undefined;
   readonly levels?: NodeLevels | undefined;
+  readonly commands?: number | undefined;
 };
 
 /** Combines the nodes' reports. `silent` has the reason for each node that did not reply. */
@@ -145,6 +162,23 @@ export function summarize(
     nodes,
     groups: groups.filter(({ group }) => group !== coordinatorOf(map)),
     coordinator: groups.find(({ group }) => group === coordinatorOf(map)),
+    crossShard: crossShardOf([...replies.values()]),
+  };
+}
+
+function crossShardOf(replies: readonly NodeReport[]): CrossShardSummary | undefined {
+  const valuesOf = (name: string): number[] => replies.map(({ numbers }) => numbers[name] ?? 0);
+  const sum = (values: readonly number[]): number => values.reduce((total, value) => total + value, 0);
+  const coordinated = sum(valuesOf("coordinator_requests_total"));
+  const atomicReads = sum(valuesOf("atomic_reads_total"));
+  if (coordinated + atomicReads === 0) return undefined;
+  return {
+    commands: sum(replies.map(({ commands = 0 }) => commands)),
+    coordinated,
+    atomicReads,
+    batches: sum(valuesOf("coordinator_batches_total")),
+    batchRequestsMax: Math.max(...valuesOf("coordinator_batch_requests_max")),
+    retries: sum(valuesOf("coordinator_retries_total")),
   };
 }
 

@@ -51,6 +51,8 @@ const replySchema = z.looseObject({
   ),
   peers: z.array(z.looseObject({ node: z.string(), up: z.boolean() })).default([]),
   problems: z.array(z.looseObject({ kind: z.string(), unready: z.boolean(), text: z.string() })).optional(),
+  numbers: z.record(z.string(), z.number()).default({}),
+  commands: integer.optional(),
   firstClusterId: z.string().optional(),
   map: clusterMapSchema,
 });

@@ -1,4 +1,5 @@
 import { latin1, type Slot } from "sherd/core/base";
+import { observing, type Reply } from "sherd/core/execution/commands";
 import { BatchRows } from "sherd/core/execution/cross-shard";
 import {
   DecisionFeature,
@@ -40,6 +41,26 @@ const chainsDropped: Sabotage = {
       execute: (request) => node.execute(Object.assign(request, { chain: NO_CHAIN })),
     }),
 };
+
+/** Answers the second round of an atomic read with the reply of the first. Both rounds have the same arguments. */
+function confirmationsSkipped(): Sabotage {
+  const observed = new WeakMap<readonly Uint8Array[], Reply>();
+  return {
+    node: (node) =>
+      replaceMethods(node, {
+        execute(request) {
+          const first = request.spec === observing.confirm ? observed.get(request.args) : undefined;
+          if (first !== undefined) return request.complete(first);
+          if (request.spec !== observing.values) return node.execute(request);
+          const complete = (reply: Reply): void => {
+            observed.set(request.args, reply);
+            request.complete(reply);
+          };
+          node.execute({ ...request, complete });
+        },
+      }),
+  };
+}
 
 const MIXED = { profile: "transactions", commandNames: ["multi", "set"] } as const;
 
@@ -164,6 +185,13 @@ export const crossShardBugs: readonly Bug[] = [
     name: "prepare-keeps-log-time",
     what: "a prepare does not raise the shard's log time, so a key that the batch has seen expired comes back",
     make: () => patched(ParticipantFeature, () => ({ endEntry: () => undefined })),
+    ...MIXED,
+    foundBySeed: 1n,
+  },
+  {
+    name: "read-not-confirmed",
+    what: "an MGET over several shards skips its second round, so it mixes two states",
+    make: () => confirmationsSkipped(),
     ...MIXED,
     foundBySeed: 1n,
   },

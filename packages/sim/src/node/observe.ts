@@ -200,6 +200,7 @@ function watchContext(context: CommandContext, rows: string[], changes: RowChang
     referToCoordinator: () => context.referToCoordinator?.() === true,
     scripts: context.scripts,
     slices: context.slices,
+    history: context.history,
   };
 }
 

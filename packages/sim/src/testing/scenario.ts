@@ -9,7 +9,7 @@ import { World } from "../world/index.ts";
 
 const KIB = 1024;
 
-/** A cluster of one shard on three nodes for scripted scenarios. It has no workload and no faults of its own. */
+/** A cluster of three nodes for scripted scenarios, by default with one shard. It has no workload and no faults. */
 export class Scenario {
   readonly world: World;
   readonly cluster: Cluster;
@@ -23,11 +23,12 @@ export class Scenario {
     spares = 0,
     newMarks: LevelMarks = NEW_MARKS,
     limits: Partial<Sizes> = {},
+    shards = 1,
   ) {
     this.world = new World(seed);
     this.cluster = new Cluster(this.world, {
       nodes: 3,
-      shards: 1,
+      shards,
       spares,
       network: {
         latencyMs: [0.1, 1],

@@ -7,6 +7,8 @@
  */
 export const MARKS = [
   "admission: work waits for a time slice",
+  "atomic read: a key has changed",
+  "atomic read: goes to the coordinator",
   "admission: writes wait for a flush",
   "btree: element gets several overflow pages",
   "chain: forgotten",

@@ -8,7 +8,7 @@ import type { Request } from "../replication/replica/index.ts";
 import type { ChangeMembers } from "./member-changes.ts";
 import type { ReplicationProgress } from "./replication-progress.ts";
 import type { LatencySource } from "./status/collector.ts";
-import type { StatusModel } from "./status/model.ts";
+import type { AtomicReadCounts, StatusModel } from "./status/model.ts";
 import type { NodeStatus } from "./status/node-status.ts";
 import type { TickListener } from "./tick-schedule.ts";
 import type { ChangeUsers } from "./user-changes.ts";
@@ -98,6 +98,8 @@ export interface NodeApi {
   inspect(): StatusModel;
   /** Collects the status model and returns its public form. */
   status(): NodeStatus;
+  /** The caller that reads keys of several shards atomically counts here. */
+  readonly atomicReads: AtomicReadCounts;
   readonly latencySources: readonly LatencySource[];
   /** Logs a warning about a client or a peer, at most once in LOG_REPEAT_MS for each `key`. */
   warnRateLimited(key: string, message: string, fields: Readonly<Record<string, unknown>>): void;

@@ -23,7 +23,7 @@ import type { ChangeMembers } from "./member-changes.ts";
 import type { NodeOptions } from "./options.ts";
 import { decodeProgress, type ReplicationProgress } from "./replication-progress.ts";
 import type { LatencySource } from "./status/collector.ts";
-import type { StatusModel } from "./status/model.ts";
+import type { AtomicReadCounts, StatusModel } from "./status/model.ts";
 import { type NodeStatus, toNodeStatus } from "./status/node-status.ts";
 import type { TickListener } from "./tick-schedule.ts";
 import type { ChangeUsers } from "./user-changes.ts";
@@ -176,6 +176,10 @@ export class Node implements NodeApi {
 
   status(): NodeStatus {
     return toNodeStatus(this.inspect());
+  }
+
+  get atomicReads(): AtomicReadCounts {
+    return this.components.collector.atomicReads;
   }
 
   get latencySources(): readonly LatencySource[] {

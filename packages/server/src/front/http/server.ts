@@ -14,6 +14,8 @@ export const HTTP_CONNECTIONS_MAX = 1_024;
 export interface HttpOptions extends Listen {
   /** Restricts `/status` and `/metrics` to users who may run INFO. If it is undefined, they are unrestricted. */
   readonly access?: Access;
+  /** Returns the number of commands that Redis clients have sent to this node, which `/status` shows. */
+  readonly commandCount?: () => number;
   /** The page that `/metrics` serves. */
   readonly metrics?: { readonly contentType: string; text(): Promise<string> };
 }
@@ -34,7 +36,7 @@ export function startHttp(node: NodeApi, options: HttpOptions): Promise<Front> {
       return;
     }
     if (path === "/metrics" && options.metrics !== undefined) serveMetrics(node, options.metrics, response);
-    else serve(node, path, response);
+    else serve(node, path, response, options.commandCount);
   });
 }
 
@@ -79,7 +81,7 @@ function refuse(response: ServerResponse, code: 401 | 403 | 503): void {
   send(response, code, "text/plain", "a valid user name and password are required\n");
 }
 
-function serve(node: NodeApi, path: string, response: ServerResponse): void {
+function serve(node: NodeApi, path: string, response: ServerResponse, commandCount: HttpOptions["commandCount"]): void {
   switch (path) {
     case "/healthz":
       // The response itself shows that the event loop is running.
@@ -89,7 +91,7 @@ function serve(node: NodeApi, path: string, response: ServerResponse): void {
       serveReady(node.inspect(), response);
       return;
     case "/status":
-      send(response, 200, "application/json", `${JSON.stringify(statusBody(node), undefined, 2)}\n`);
+      send(response, 200, "application/json", `${JSON.stringify(statusBody(node, commandCount?.()), undefined, 2)}\n`);
       return;
     default:
       send(response, 404, "text/plain", "known paths: /healthz /readyz /status /metrics\n");
@@ -118,13 +120,14 @@ function serveMetrics(node: NodeApi, metrics: NonNullable<HttpOptions["metrics"]
 }
 
 /** Returns the body of `/status`: the node's status and its copy of the cluster map. */
-function statusBody(node: NodeApi): Record<string, unknown> {
+function statusBody(node: NodeApi, commands: number | undefined): Record<string, unknown> {
   const model = node.inspect();
   const { clusterId, version, nodes, metaReplicas, shards, slotlessShards, coordinator, settings, membership } =
     node.map;
   return {
     ...toNodeStatus(model),
     keys: model.keysLed,
+    commands,
     firstClusterId: originalIdOf(node.map),
     map: {
       clusterId,

@@ -1,4 +1,5 @@
 import { COMMANDS, CONNECTIONS } from "./clients.ts";
+import { CROSS_SHARD } from "./cross-shard.ts";
 import { MEMORY } from "./memory.ts";
 import type { MetricDefinition } from "./metric.ts";
 import { NODE } from "./node.ts";
@@ -14,5 +15,6 @@ export const metricDefinitions: readonly MetricDefinition[] = [
   ...MEMORY,
   ...STORAGE,
   ...SHARDS,
+  ...CROSS_SHARD,
   ...TLS,
 ];

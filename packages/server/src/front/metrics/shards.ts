@@ -90,6 +90,12 @@ export const SHARDS: readonly MetricDefinition[] = [
     "1 if the replica's rows are corrupt. Until it is rebuilt, it votes but serves no requests.",
     ({ damaged }) => Number(damaged !== undefined),
   ),
+  perReplica(
+    "gauge",
+    "sherd_batch_locks_held_seconds",
+    "For how long the current cross-shard batch has held locks in the replica. 0 if there is none.",
+    ({ locksHeldMs }) => locksHeldMs / 1_000,
+  ),
   perReplica("gauge", "sherd_keys", "Keys in the replica.", ({ keys }) => keys),
   perReplica(
     "gauge",

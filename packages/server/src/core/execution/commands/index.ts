@@ -51,6 +51,7 @@ export * as level1 from "./level-1/index.ts";
 export { monitorLine, ScriptCalls, scriptCallsOf, withScriptCalls } from "./monitor-lines.ts";
 export { movedReply } from "./moved-reply.ts";
 export { AsyncReply, type NodeHandler, type NodeHandlers } from "./node-handler.ts";
+export { areUnchanged, decodeObservation, type Observation } from "./observe.ts";
 export { Overlay } from "./overlay.ts";
 export { Packed, PackedEntries, PackedItems } from "./packed.ts";
 export {
@@ -86,6 +87,7 @@ export {
   findCommand,
   findSubcommand,
   isWrite,
+  observing,
   shardCommandOf,
   transactions,
 } from "./table.ts";

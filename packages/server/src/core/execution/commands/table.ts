@@ -21,6 +21,7 @@ import { inspectCommands } from "./inspect.ts";
 import { keyspaceCommands } from "./keyspace.ts";
 import { lcsCommands } from "./lcs.ts";
 import { multiCommands } from "./multi.ts";
+import { type ObservingCommands, observingCommands } from "./observe.ts";
 import { operationsCommands } from "./operations.ts";
 import { pubsubCommands } from "./pubsub.ts";
 import { scriptingCommands } from "./scripting.ts";
@@ -76,13 +77,17 @@ const OPCODES_END = 0xff00;
 /** The internal commands that implement EXEC and WATCH on a shard. */
 export const transactions: TransactionCommands = transactionCommands((opcode) => commandByOpcode(opcode));
 
+export const observing: ObservingCommands = observingCommands(
+  allCommands.find(({ name }) => name === "mget") as CommandSpec,
+);
+
 const byOpcode: readonly (CommandSpec | undefined)[] = indexByOpcode();
 
 function indexByOpcode(): (CommandSpec | undefined)[] {
   const index: (CommandSpec | undefined)[] = [];
   const subcommands = allCommands.flatMap((spec) => spec.subcommands ?? []);
-  const internal = [transactions, scripts, restrictedScripts, streamInternals, wholeKeyspace].flatMap((specs) =>
-    Object.values<CommandSpec>(specs),
+  const internal = [transactions, scripts, restrictedScripts, streamInternals, wholeKeyspace, observing].flatMap(
+    (specs) => Object.values<CommandSpec>(specs),
   );
   for (const spec of [...allCommands, ...subcommands, ...internal]) {
     if (spec.opcode === 0) continue;

@@ -178,6 +178,8 @@ export interface CommandContext {
    */
   referToCoordinator?(): boolean;
   readonly slices?: TransactionSlices | undefined;
+  /** Undefined inside a transaction or a script, and on the coordinator. It is not replicated, so only reads may use it. */
+  readonly history?: KeyHistory | undefined;
   /**
    * Returns all keys that this shard has in the slot's database, in the same order on every replica. Only writes may
    * call this. Returns undefined if the keys are not in memory.
@@ -284,6 +286,16 @@ export type ReplyType = Exclude<Reply["type"], "error">;
  */
 export type KeyUse =
   `${"RO" | "RW" | "OW" | "RM"}${"" | " access"}${"" | " update" | " insert" | " delete"}${"" | " variable_flags"}`;
+
+/** When the keys of a shard last changed, as places in its log. */
+export interface KeyHistory {
+  /** The place of the first command that has not been applied. */
+  readonly place: number;
+  /** Returns a place after which no command has written or deleted the key. The caller must have looked the key up. */
+  lastChangeOf(slot: Slot, key: Uint8Array): number;
+  /** Keeps the command's look-ups so far out of the keyspace hits and misses. */
+  forgetLookups(): void;
+}
 
 /** Describes what a blocking command waits for. */
 export interface BlockingRequest {

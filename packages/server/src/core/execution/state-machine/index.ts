@@ -97,6 +97,7 @@ export {
   type KeyPageRequest,
   keyReadFits,
   keyReadOf,
+  NO_POLL_ID,
   RANDOM_KEY,
   SHARD_KEYS,
   SLOT_KEYS,

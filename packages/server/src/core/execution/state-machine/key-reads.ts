@@ -99,7 +99,7 @@ export function keyReadFits(spec: CommandSpec, args: readonly Uint8Array[]): boo
 }
 
 function keyWaitFits([fields, ...keys]: readonly Uint8Array[]): boolean {
-  if (fields?.length !== WAIT_BYTES || keys.length === 0) return false;
+  if (keys.length === 0 || (fields?.length !== WAIT_BYTES && fields?.length !== WAIT_WITH_ID_BYTES)) return false;
   return (
     fields[0] !== RowKind.stream || (keys.length % 2 === 0 && keys.every((one, at) => at % 2 === 0 || one.length > 0))
   );
@@ -110,22 +110,28 @@ function keyWaitFits([fields, ...keys]: readonly Uint8Array[]): boolean {
  * number of elements that it takes.
  */
 const WAIT_BYTES = 13;
+/** From format level 3 on, the u64 id of the poll may follow. */
+const WAIT_WITH_ID_BYTES: number = WAIT_BYTES + 8;
+/** A poll without an id cannot be withdrawn, and giving up its offer gives up the key's oldest offer. */
+export const NO_POLL_ID = 0;
 const U32_MAX = 2 ** 32 - 1;
 
 /**
  * For streams, each key is followed by its condition. A `leftMs` of 0 says that the client has stopped waiting and
- * takes nothing of what it was offered. Without `leftMs` the client waits for ever.
+ * takes nothing more of what it was offered. Without `leftMs` the client waits for ever.
  */
 export function encodeKeyWait(
   { kind, keys, keyConditions, countMax }: Pick<BlockingRequest, "kind" | "keys" | "keyConditions" | "countMax">,
   waitedMs: number,
   leftMs: number = U32_MAX,
+  pollId: number = NO_POLL_ID,
 ): Uint8Array[] {
-  const out = new ByteWriter(WAIT_BYTES);
+  const out = new ByteWriter(WAIT_WITH_ID_BYTES);
   out.u8(kind);
   out.u32(Math.min(U32_MAX, Math.max(0, Math.floor(waitedMs))));
   out.u32(Math.min(U32_MAX, Math.max(0, Math.ceil(leftMs))));
   out.u32(Math.min(U32_MAX, countMax));
+  if (pollId !== NO_POLL_ID) out.u64(pollId);
   return [
     out.copy(),
     ...(keyConditions === undefined ? keys : keys.flatMap((key, at) => [key, keyConditions[at] as Uint8Array])),
@@ -144,6 +150,7 @@ export interface KeyWait {
   readonly kind: number;
   readonly waitedMs: number;
   readonly leftMs: number;
+  readonly pollId: number;
   readonly countMax: number;
   readonly keys: readonly BlockingKey[];
 }
@@ -171,13 +178,15 @@ export function decodeKeyOffer(reply: Reply): KeyOffer | undefined {
 export function decodeKeyWait(given: Slot, [fields, ...keys]: readonly Uint8Array[]): KeyWait {
   const input = new ByteReader(fields as Uint8Array);
   const [kind, waitedMs, leftMs, countMax] = [input.u8(), input.u32(), input.u32(), input.u32()];
+  // Only the low 48 bits count, so that any eight bytes are a valid id.
+  const pollId = input.remaining === 0 ? NO_POLL_ID : input.u32() + input.u16() * TWO_32;
   const isMarked = kind === RowKind.stream;
   const wanted: BlockingKey[] = [];
   for (let at = 0; at < keys.length; at += isMarked ? 2 : 1) {
     const key = keys[at] as Uint8Array;
     wanted.push({ slot: slotFor(given, key), key, mark: isMarked ? keys[at + 1] : undefined });
   }
-  return { kind, waitedMs, leftMs, countMax, keys: wanted };
+  return { kind, waitedMs, leftMs, pollId, countMax, keys: wanted };
 }
 
 export const encodeKeyPageReply = ({ keys, examined, next }: KeyPageReply): Reply =>

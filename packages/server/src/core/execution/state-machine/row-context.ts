@@ -38,6 +38,7 @@ import { CommandBudget } from "./command-budget.ts";
 import type { CommandLimits } from "./command-limits.ts";
 import type { KeyCounts } from "./counts.ts";
 import type { Databases } from "./databases.ts";
+import type { ShardKeyHistory } from "./key-history.ts";
 import type { KeyWatch } from "./key-watch.ts";
 import { type CommandKeyspace, type PageBudget, ShardPages } from "./shard-pages.ts";
 import type { SlicedContext, SlicedTransaction } from "./sliced-transaction.ts";
@@ -90,6 +91,7 @@ export class RowContext extends CommandBudget implements CommandContext, PageBud
   /** The command has seen a key or a field as expired. */
   hasSeenExpiry = false;
   watch: KeyWatch | undefined;
+  history: ShardKeyHistory | undefined;
   slices: SlicedTransaction | undefined;
   #logTimeMs = 0;
   /** The reply of a command that has been ended without effect for another reason than a limit. */
@@ -415,6 +417,7 @@ export class RowContext extends CommandBudget implements CommandContext, PageBud
     this.#counts.change(slot, -1);
     this.#countExpiring(slot, oldExpiresAtMs, 0);
     this.#lastKey = undefined;
+    this.history?.deleting(slot, key, this.#hasExpired(oldExpiresAtMs));
     this.#keyspace.delete(slot, key);
     this.watch?.written(slot, key);
     if (!this.#hasExpired(oldExpiresAtMs)) return true;

@@ -4,6 +4,7 @@ import { type CommandSpec, keysOf, NOT_RESIDENT, type Reply, slotFor, transactio
 import { PLACES } from "./applied.ts";
 import { type CommandState } from "./command-state.ts";
 import { FETCH } from "./internal-commands.ts";
+import { ShardKeyHistory } from "./key-history.ts";
 import type { Restarts } from "./restarts.ts";
 import type { SlicedRead } from "./sliced-transaction.ts";
 import { FetchRun } from "./two-phase/fetch.ts";
@@ -19,6 +20,7 @@ export class ShardReader implements StateReader {
 
   constructor(state: CommandState) {
     this.#state = state;
+    state.context.history = new ShardKeyHistory(state.keyspace, state.applied, state.databases, state.context);
   }
 
   get missing(): readonly RowNeed[] {

@@ -2,6 +2,7 @@ import { DATABASES, type DurationHistogram, type GroupId, LEVEL_3, META_GROUP, t
 import { ShardStateMachine } from "../../execution/state-machine/index.ts";
 import type { RaftCore } from "../../raft/index.ts";
 import { allShardsOf, coordinatorOf, type NodeInfo } from "../../replication/cluster/index.ts";
+import type { Coordinator } from "../../replication/coordinator/index.ts";
 import { databasesOf, type LeaderHints } from "../../replication/leadership/index.ts";
 import type { DatabaseHint } from "../../replication/messages/index.ts";
 import type { Replica } from "../../replication/replica/index.ts";
@@ -14,7 +15,16 @@ import type { EventLoop } from "../event-loop.ts";
 import type { LocalMap } from "../local-map.ts";
 import type { ReplicaHost } from "../replica-host.ts";
 import type { ReplicaReconciler } from "../replica-reconciler.ts";
-import type { KeyCounts, NodeObservations, Problem, ReplicaState, ReplicationOffsets, StatusModel } from "./model.ts";
+import { LockTimer } from "./lock-timer.ts";
+import type {
+  AtomicReadCounts,
+  KeyCounts,
+  NodeObservations,
+  Problem,
+  ReplicaState,
+  ReplicationOffsets,
+  StatusModel,
+} from "./model.ts";
 import { findProblems } from "./problems.ts";
 
 /** The durations of a kind of work that can delay requests, with the event name under which LATENCY reports it. */
@@ -33,6 +43,7 @@ interface CollectorDependencies {
   readonly host: ReplicaHost;
   readonly reconciler: ReplicaReconciler;
   readonly loop: EventLoop;
+  readonly coordinator: Pick<Coordinator, "counts">;
 }
 
 /** Builds the status model on demand from the node's components. Nothing here runs on the path of a request. */
@@ -41,13 +52,17 @@ export class StatusCollector {
   diskFreeBytes: number | undefined;
   /** Problems that only the daemon can detect. */
   daemonProblems: readonly Problem[] = [];
+  readonly atomicReads: AtomicReadCounts = { reads: 0, conflicts: 0 };
   readonly #self: NodeInfo;
   readonly #deps: CollectorDependencies;
+  readonly #lockTimer: LockTimer;
   #latencySources: readonly LatencySource[] | undefined;
 
   constructor(self: NodeInfo, deps: CollectorDependencies) {
     this.#self = self;
     this.#deps = deps;
+    this.#lockTimer = new LockTimer(deps.replicas);
+    deps.loop.onTick((nowMs) => void this.#lockTimer.tick(nowMs));
   }
 
   /** The latency monitor polls these on every tick, so they are available without collecting a model. */
@@ -89,6 +104,8 @@ export class StatusCollector {
       clock: { offsetMs: hints.clock.offsetMs, isSkewed: hints.clock.isSkewed },
       iterations: this.#deps.loop.iterations,
       requests: requests.counts,
+      coordinator: this.#deps.coordinator.counts,
+      atomicReads: this.atomicReads,
       wal: log.stats,
       walRetainedBytes: log.retainedBytes,
       store: store.stats,
@@ -122,6 +139,7 @@ export class StatusCollector {
       stopped: replica.stopped?.message,
       damaged: replica.corruption?.message,
       isCatchingUp: stateMachine.applied.confState.learners.includes(replica.id) || !hints.catchUp.isCaughtUp(replica),
+      locksHeldMs: this.#lockTimer.heldMs(replica),
       leaderChanges: replica.leaderChanges,
       sessions: stateMachine instanceof ShardStateMachine ? stateMachine.sessions : 0,
       snapshots: replica.transfers.counts,

@@ -2,6 +2,7 @@ import type { DurationHistogram, GroupId, Index, Level, NodeId, ReplicaId, Term 
 import type { KeyspaceStatistics } from "../../execution/state-machine/index.ts";
 import type { Role } from "../../raft/index.ts";
 import type { ClusterMap, NodeLevels } from "../../replication/cluster/index.ts";
+import type { CoordinatorCounts } from "../../replication/coordinator/index.ts";
 import type { RequestCounts } from "../../replication/routing/index.ts";
 import type { StoreStats } from "../../storage/store/index.ts";
 import type { LogStats } from "../../storage/wal/index.ts";
@@ -47,6 +48,9 @@ export interface NodeObservations {
   /** The durations of event-loop iterations. */
   readonly iterations: DurationHistogram;
   readonly requests: RequestCounts;
+  /** The work that this node has done while it was the coordinator. */
+  readonly coordinator: Readonly<CoordinatorCounts>;
+  readonly atomicReads: Readonly<AtomicReadCounts>;
   readonly wal: LogStats;
   readonly walRetainedBytes: number;
   readonly store: StoreStats;
@@ -66,6 +70,13 @@ export interface NodeObservations {
   /** Estimates the average expiry time of the keys that have a TTL. Returns undefined if there are none. */
   averageExpiryMs(): number | undefined;
   replicationOffsets(): ReplicationOffsets;
+}
+
+/** The reads of several shards that this node's clients have sent and that began without the coordinator. */
+export interface AtomicReadCounts {
+  reads: number;
+  /** The attempts that were repeated because a key had changed. */
+  conflicts: number;
 }
 
 export interface PeerState {
@@ -100,6 +111,8 @@ export interface ReplicaState extends GroupStatus {
   readonly isCoordinator: boolean;
   /** True if the replica is still a learner, or has not caught up with its leader. */
   readonly isCatchingUp: boolean;
+  /** For how long the cross-shard batch that holds locks in the replica has held them, or 0 if there is none. */
+  readonly locksHeldMs: number;
   readonly leaderChanges: number;
   readonly sessions: number;
   readonly snapshots: { readonly sent: number; readonly failed: number; readonly installed: number };
@@ -130,6 +143,7 @@ export interface Problem {
     | "replica-damaged"
     | "catching-up"
     | "behind"
+    | "batch-stuck"
     | "node-unreachable"
     | "clock-off"
     | "disk-full"

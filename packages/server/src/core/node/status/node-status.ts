@@ -42,7 +42,7 @@ function toGroupStatus(state: ReplicaState): GroupStatus {
 
 /** Returns the statistics that both `NodeStatus` and `INFO sherd` show. */
 export function statusNumbers(model: StatusModel): Record<string, number> {
-  const { requests, store, disk } = model;
+  const { requests, store, disk, coordinator, atomicReads } = model;
   return {
     passes: model.iterations.count,
     requests_waiting: requests.waiting,
@@ -51,6 +51,14 @@ export function statusNumbers(model: StatusModel): Record<string, number> {
     answers_held_bytes: requests.repliesHeldBytes,
     answers_postponed_total: requests.repliesPostponed,
     answers_dropped: requests.repliesDropped,
+    coordinator_requests_total: coordinator.requests,
+    coordinator_batches_total: coordinator.batches,
+    coordinator_batch_requests_max: coordinator.batchRequestsMax,
+    coordinator_fetch_rounds_total: coordinator.rounds,
+    coordinator_retries_total: coordinator.retries,
+    atomic_reads_total: atomicReads.reads,
+    atomic_read_conflicts_total: atomicReads.conflicts,
+    batch_locks_held_ms: Math.round(Math.max(0, ...model.replicas.map(({ locksHeldMs }) => locksHeldMs))),
     raft_memory_bytes: model.raftMemoryBytes,
     log_retained_bytes: model.walRetainedBytes,
     store_memtable_bytes: store.memtableBytes,

@@ -22,6 +22,7 @@ const MAP: ClusterMap = {
 
 const follower = (shard: number, changes: Partial<ReplicaState> = {}): ReplicaState => ({
   isCoordinator: false,
+  locksHeldMs: 0,
   group: groupId(shard),
   replica: replicaId(10 * shard),
   role: Role.follower,
@@ -83,5 +84,20 @@ test("a corrupt replica names the unreachable members that its rebuild waits for
   expect(problemsWith({ peers, levels, replicas: [follower(1, { damaged: "bad row" }), follower(2)] })).toEqual([
     expect.stringMatching(/^replica-damaged: .* will be rebuilt when b can be reached: bad row$/),
     "node-unreachable: not connected to b, d",
+  ]);
+});
+
+test("a leader reports a batch that has held its locks for long, and says whether the coordinator is down", () => {
+  const locked = (locksHeldMs: number, role: Role): Partial<NodeObservations> => ({
+    map: { ...MAP, coordinator: groupId(3) },
+    replicas: [follower(1, { locksHeldMs, role }), follower(2)],
+  });
+  expect([problemsWith(locked(9_000, Role.leader)), problemsWith(locked(60_000, Role.follower))]).toEqual([[], []]);
+  expect(problemsWith(locked(12_000, Role.leader))).toEqual([
+    expect.stringMatching(/^batch-stuck: .* in shard 1 for 12 s.*can reach this node/),
+  ]);
+  expect(problemsWith({ ...locked(12_000, Role.leader), leaderlessGroups: [groupId(3)] })).toEqual([
+    "!no-leader: no leader can be reached for the coordinator",
+    expect.stringMatching(/^batch-stuck: .*start a majority of the coordinator's replicas$/),
   ]);
 });

@@ -1,4 +1,5 @@
 import { type GroupId, LEVEL_1, META_GROUP } from "../../base/index.ts";
+import { Role } from "../../raft/index.ts";
 import { type ClusterMap, coordinatorOf, membersOf, placementsOf } from "../../replication/cluster/index.ts";
 import type { NodeObservations, Problem, ReplicaState } from "./model.ts";
 
@@ -9,6 +10,9 @@ const MIB = 1024 * 1024;
  * retains entries for an unreachable node.
  */
 const DISK_LOW_BYTES = 1_024 * MIB;
+
+/** A cross-shard batch holds its locks for milliseconds, and for a few seconds if it is huge or a leader changes. */
+const BATCH_STUCK_MS = 10_000;
 
 /** The maximum number of shards or nodes that one problem names. The rest are only counted. */
 const NAMED_MAX = 8;
@@ -48,7 +52,7 @@ export function findProblems(node: NodeObservations): Problem[] {
       add("replica-damaged", false, `${what}; it ${rebuildOutlook(node, replica)}: ${damaged}`);
     }
   }
-  problems.push(...lagProblems(node));
+  problems.push(...lagProblems(node), ...stuckBatchProblems(node));
   const unreachable = node.peers.filter(({ up }) => !up).map(({ name }) => name);
   if (unreachable.length > 0) add("node-unreachable", false, `not connected to ${listed(unreachable)}`);
   if (node.clock.isSkewed) {
@@ -78,6 +82,22 @@ function lagProblems(node: NodeObservations): Problem[] {
   const lagging = running.filter(({ behind }) => behind > 0).map(({ group }) => group);
   if (lagging.length === 0) return [];
   return [{ kind: "behind", unready: false, text: `behind in ${describeGroups(node.map, lagging)}${lag}` }];
+}
+
+/** Only a shard's leader reports this. A follower that still has old locks is merely behind. */
+function stuckBatchProblems({ map, replicas, leaderlessGroups }: NodeObservations): Problem[] {
+  const stuck = replicas.filter(({ role, locksHeldMs }) => role === Role.leader && locksHeldMs >= BATCH_STUCK_MS);
+  if (stuck.length === 0) return [];
+  const seconds = Math.floor(Math.max(...stuck.map(({ locksHeldMs }) => locksHeldMs)) / 1_000);
+  const shards = describeGroups(
+    map,
+    stuck.map(({ group }) => group),
+  );
+  const advice = leaderlessGroups.some((group) => group === coordinatorOf(map))
+    ? "the coordinator has no leader that could finish it; start a majority of the coordinator's replicas"
+    : "check that the coordinator's leader can reach this node, and see its diagnostic log";
+  const text = `a cross-shard transaction has locked keys in ${shards} for ${seconds} s, so commands on them wait or fail: ${advice}`;
+  return [{ kind: "batch-stuck", unready: false, text }];
 }
 
 /**

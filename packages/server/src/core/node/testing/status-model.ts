@@ -30,6 +30,8 @@ export function idleStatusModel(id: NodeId, map: ClusterMap): StatusModel {
       repliesPostponed: 0,
       repliesDropped: 0,
     },
+    coordinator: { requests: 0, batches: 0, batchRequestsMax: 0, rounds: 0, retries: 0 },
+    atomicReads: { reads: 0, conflicts: 0 },
     wal: { writes: 0, writtenBytes: 0, entries: 0, segments: 0, rewrites: 0, syncs: new DurationHistogram() },
     walRetainedBytes: 0,
     store: {

@@ -14,6 +14,7 @@ import {
   decodeKeyWait,
   encodeKeyOffer,
   type KeyWatch,
+  NO_POLL_ID,
   type StateMachine,
 } from "../../execution/state-machine/index.ts";
 import { RowKind } from "../../storage/store/index.ts";
@@ -33,6 +34,7 @@ const LLEN = commandByName(latin1Bytes("llen")) as CommandSpec;
 const ZCARD = commandByName(latin1Bytes("zcard")) as CommandSpec;
 
 interface Waiter extends QueuedClient {
+  readonly pollId: number;
   readonly untilMs: number;
   readonly keys: readonly WaitedKey[];
   readonly done: (reply: Reply) => void;
@@ -45,6 +47,7 @@ interface Waiter extends QueuedClient {
 
 /** Elements that have been offered to one client. They are offered to no other until they are taken. */
 interface Share {
+  readonly pollId: number;
   countMax: number;
   readonly toldMs: number;
 }
@@ -76,6 +79,7 @@ export class BlockedClients implements KeyWatch {
   readonly #named: Map<string, Set<WaitedKey>> = new Map();
   readonly #slots: Map<Slot, number> = new Map();
   readonly #waiters: Set<Waiter> = new Set();
+  readonly #waitersById: Map<number, Waiter> = new Map();
   #asked = 0;
   /** The keys that the last command has written, in order. */
   readonly #written: Set<WaitedKey> = new Set();
@@ -92,25 +96,44 @@ export class BlockedClients implements KeyWatch {
 
   add(given: Slot, args: readonly Uint8Array[], done: (reply: Reply) => void): void {
     const nowMs = this.#env.monotonicMs();
-    const { kind, waitedMs, leftMs, countMax, keys } = decodeKeyWait(given, args);
+    const { kind, waitedMs, leftMs, pollId, countMax, keys } = decodeKeyWait(given, args);
     const waited = keys.map((key) => this.#keyOf(key, kind));
     this.#stateMachine().watchKeys(this);
     if (leftMs === 0) {
-      // A client has gone or could not take its offer, so the offer goes to the next client.
-      for (const key of waited) this.#dropFirst(key);
+      this.#withdraw(pollId, waited);
       done(NOT_YET);
     } else {
       // A client whose timeout has passed would be first in the queue and take nothing.
       const untilMs = nowMs + Math.min(KEY_WAIT_MS, leftMs);
       this.#asked += 1;
       const sinceMs = nowMs - waitedMs;
-      const waiter: Waiter = { sinceMs, number: this.#asked, countMax, untilMs, keys: waited, done, from: undefined };
+      const waiter: Waiter = {
+        pollId,
+        sinceMs,
+        number: this.#asked,
+        countMax,
+        untilMs,
+        keys: waited,
+        done,
+        from: undefined,
+      };
       this.#waiters.add(waiter);
+      if (pollId !== NO_POLL_ID) this.#waitersById.set(pollId, waiter);
       for (const { waiters } of waited) waiters.add(waiter);
     }
     for (const key of waited) this.#freed.add(key);
     this.#shareFreed(nowMs);
     this.#answer();
+  }
+
+  /** The client has gone, or is done with its offer. Whatever was meant for it goes to the next client. */
+  #withdraw(pollId: number, keys: readonly WaitedKey[]): void {
+    const waiter = this.#waitersById.get(pollId);
+    if (waiter !== undefined) this.#end(waiter, NOT_YET);
+    for (const key of keys) {
+      const at = pollId === NO_POLL_ID ? 0 : key.shares.findIndex((share) => share.pollId === pollId);
+      if (at >= 0) key.shared -= key.shares.splice(at, 1)[0]?.countMax ?? 0;
+    }
   }
 
   #keyOf({ slot, key, mark }: BlockingKey, kind: number): WaitedKey {
@@ -210,7 +233,7 @@ export class BlockedClients implements KeyWatch {
       // theirs concurrently.
       if (shares.length > 0 && key.kind !== RowKind.stream) return;
       const countMax = Math.min(first.countMax, count - key.shared);
-      shares.push({ countMax, toldMs: nowMs });
+      shares.push({ pollId: first.pollId, countMax, toldMs: nowMs });
       key.shared += countMax;
       this.#tell(first, key, countMax);
     }
@@ -255,6 +278,7 @@ export class BlockedClients implements KeyWatch {
     for (const { waiters } of waiter.keys) waiters.delete(waiter);
     waiter.from?.next.delete(waiter);
     this.#waiters.delete(waiter);
+    this.#waitersById.delete(waiter.pollId);
     this.#answers.push({ waiter, reply });
   }
 

@@ -98,6 +98,15 @@ test("a new cluster raises its level once all nodes are known to be new, and the
   for (const { marks } of [a, b, c]) expect(marks).toEqual([{ ...NEW_MARKS, least: LEVEL_NEWEST }]);
 });
 
+test("a new cluster does not wait for a node that has missed the bootstrap", () => {
+  const [a, b] = ["a", "b"].map((name) => new Side(name, { ...NEW_MARKS, without: [idOf("c")] })) as [Side, Side];
+  a.nowMs = 10_000;
+  talk(a, b);
+  expect(a.upgrade.obstacleTo(LEVEL_NEWEST)).toBeUndefined();
+  expect(a.raised).toHaveLength(GROUPS.length);
+  a.apply();
+});
+
 test("existing directories are marked on the operator's command, all before any level is raised", () => {
   const [a, b, c] = ["a", "b", "c"].map((name) => new Side(name, FIRST_MARKS)) as [Side, Side, Side];
   talk(a, b, c);

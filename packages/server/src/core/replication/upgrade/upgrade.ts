@@ -174,10 +174,17 @@ export class Upgrade {
     return this.#at.env.monotonicMs() - (this.#missedMs.get(node) ?? this.#startedMs) >= AWAY_MS;
   }
 
-  /** `--without` holds for one upgrade only: a node that an earlier upgrade left out may have come back since. */
   #isDeclaredDead(node: NodeId, level: Level): boolean {
-    const { least, without } = this.#directory.marks;
-    return least >= level && without.includes(node);
+    return this.#leftOutUpTo() >= level && this.#directory.marks.without.includes(node);
+  }
+
+  /**
+   * The highest level that does not wait for the nodes in `without`. `--without` holds for one upgrade only, because the
+   * node may have come back since. Before the first upgrade, they are the nodes that missed the bootstrap.
+   */
+  #leftOutUpTo(): Level {
+    const { least, marked } = this.#directory.marks;
+    return least === LEVEL_1 ? marked : least;
   }
 
   /** Raises the level of the groups that this node leads, once all nodes are ready. */
@@ -204,7 +211,7 @@ export class Upgrade {
       const said = node === self ? { ...marks, inForce: LEVEL_1 } : this.#said.get(node);
       inForce = Math.max(inForce, said?.inForce ?? LEVEL_1);
       const isLeftOut = marks.without.includes(node) && !this.#at.links.isUp(node);
-      marked = Math.min(marked, Math.max(said?.marked ?? LEVEL_1, isLeftOut ? marks.least : LEVEL_1));
+      marked = Math.min(marked, Math.max(said?.marked ?? LEVEL_1, isLeftOut ? this.#leftOutUpTo() : LEVEL_1));
     }
     return Math.min(newest, Math.max(marked, inForce));
   }

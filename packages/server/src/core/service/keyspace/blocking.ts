@@ -1,196 +1,218 @@
-import { assert, inDatabase, type Slot } from "../../base/index.ts";
+import { assert, inAnySlots, inDatabase, type Slot, u16At, u32At } from "../../base/index.ts";
 import {
   AsyncReply,
   allCommands,
   type BlockingRequest,
   type CommandSpec,
+  isWrite,
+  keysOf,
   NIL_ARRAY,
   type NodeHandlers,
+  needsCoordinator,
   type Reply,
-  validateCommand,
+  slotOfKey,
 } from "../../execution/commands/index.ts";
-import { decodeKeyOffer, encodeKeyWait, KEY_WAIT, type KeyOffer } from "../../execution/state-machine/index.ts";
+import { NO_POLL_ID } from "../../execution/state-machine/index.ts";
 import type { NodeApi } from "../../node/index.ts";
-import { executeOrCoordinate } from "./execute.ts";
-import { type KeyspaceClient, sendToShard } from "./shards.ts";
+import { coordinatorOf } from "../../replication/cluster/index.ts";
+import { recordCoordinatedWrite } from "./coordination.ts";
+import { type Offer, type Poller, ShardPolls } from "./shard-polls.ts";
+import type { KeyspaceClient } from "./shards.ts";
 
-/** The minimum interval between requests to be notified, if the leader answers immediately without a ready key. */
-const RETRY_MS = 50;
+/** Poll ids have 48 bits. */
+const POLL_ID_MAX: number = 2 ** 48 - 1;
 
 /**
- * One blocked client. The command is first sent like any other, and the shard executes it without blocking. If it finds
- * nothing, the shard's leader is asked to notify this node when a key is ready (`replica/key-waits`), and then the
- * command is sent again. No log entry ever blocks, so across leader changes an element is removed only by a command
- * whose reply goes to its client.
+ * One blocked client. The command is first sent like any other, and is executed without blocking: by its shard, or by
+ * the coordinator if its keys are in several. If it finds nothing, the leader of each shard is asked to notify this node
+ * when a key is ready (`replica/blocked-clients.ts`), and then the command is sent again. No log entry ever blocks, so
+ * across leader changes an element is removed only by a command whose reply goes to its client.
  */
-class BlockedClient {
+class BlockedClient implements Poller {
   readonly later: AsyncReply = new AsyncReply(
-    () => {
-      this.#isOver = true;
-    },
+    () => this.#end(),
     (reply = NIL_ARRAY) => {
       if (this.#isInFlight) this.#unblocked = reply;
       else this.#finish(reply);
     },
   );
-  readonly #client: KeyspaceClient;
+  readonly client: KeyspaceClient;
+  readonly sinceMs: number;
   readonly #all: BlockedClients;
   readonly #spec: CommandSpec;
   #args: readonly Uint8Array[];
-  readonly #slot: Slot;
   #blocking: BlockingRequest;
-  readonly #sinceMs: number;
+  /** Undefined until the command has found nothing. */
+  #polls: ShardPolls | undefined;
   #isOver = false;
   /** A command that may remove an element is in flight, so a timeout must wait for its reply. */
   #isInFlight = false;
   /** The client was unblocked while a command was in flight. This is the reply if that command finds nothing. */
   #unblocked: Reply | undefined;
-  /** The time of the next request to be notified. */
-  retryAtMs: number = Number.POSITIVE_INFINITY;
 
-  constructor(
-    client: KeyspaceClient,
-    waits: BlockedClients,
-    spec: CommandSpec,
-    args: readonly Uint8Array[],
-    slot: Slot,
-    blocking: BlockingRequest,
-  ) {
-    this.#client = client;
-    this.#all = waits;
+  constructor(client: KeyspaceClient, all: BlockedClients, spec: CommandSpec, args: readonly Uint8Array[]) {
+    const blocking = spec.blocks?.(args);
+    assert(blocking !== undefined, "the command is a blocking command");
+    this.client = client;
+    this.#all = all;
     this.#spec = spec;
     this.#args = args;
-    this.#slot = slot;
     this.#blocking = blocking;
-    this.#sinceMs = waits.nowMs;
+    this.sinceMs = all.node.nowMs;
   }
 
   begin(): void {
     const { before } = this.#blocking;
-    if (before === undefined) return this.attempt();
+    if (before === undefined) return this.#attempt(this.#args);
     this.#execute(before.spec, before.args, (reply) => {
+      if (this.#isOver) return;
       if (reply.type === "error") return this.#finish(reply);
       this.#args = before.then(reply);
       this.#blocking = this.#spec.blocks?.(this.#args) as BlockingRequest;
-      this.attempt();
+      this.#attempt(this.#args);
     });
   }
 
-  /** Sends the command. After a notification, `told` restricts it to this client's share of one key. */
-  attempt(ready?: KeyOffer): void {
-    const args = ready === undefined ? this.#args : this.#blocking.from(ready.at, ready.countMax);
-    this.#execute(this.#spec, args, (reply) => {
-      if (reply.type !== "nil" && reply.type !== "nilArray") {
-        if (ready !== undefined && reply.type === "error") this.#passOn(ready);
-        this.#finish(reply);
-      } else if (this.#unblocked !== undefined) this.#finish(this.#unblocked);
-      else this.#awaitKey();
+  get wantsOffer(): boolean {
+    return !this.#isOver && !this.#isInFlight;
+  }
+
+  /**
+   * Takes this client's share of the offered key. If a key of another shard may come first, or may belong in the same
+   * reply, the whole command runs again instead, because that shard's offer may still be on its way.
+   */
+  take(offer: Offer): void {
+    const readsStreams = this.#blocking.keyConditions !== undefined;
+    const isEnough = readsStreams ? offer.isFromOnlyShard : offer.hasPriority;
+    this.#attempt(isEnough ? this.#blocking.from(offer.at, offer.countMax) : this.#args, offer);
+  }
+
+  #attempt(args: readonly Uint8Array[], offer?: Offer): void {
+    this.#execute(this.#spec, args, (reply, isCoordinated) => {
+      // A shard's leader sees its offer being taken only in its own log. The coordinator's batches hide single commands.
+      if (isCoordinated || reply.type === "error") offer?.release();
+      if (this.#isOver) return;
+      if (isWrite(this.#spec)) this.#recordWrite(args, isCoordinated);
+      if (reply.type !== "nil" && reply.type !== "nilArray") this.#finish(reply);
+      else if (this.#unblocked !== undefined) this.#finish(this.#unblocked);
+      else if (this.#hasTimedOut) this.#finish(NIL_ARRAY);
+      else {
+        this.#polls ??= new ShardPolls(this.#all.node, () => this.#all.nextPollId(), this, this.#blocking);
+        this.#polls.renew();
+      }
     });
   }
 
-  #execute(spec: CommandSpec, args: readonly Uint8Array[], done: (reply: Reply) => void): void {
-    this.#isInFlight = true;
-    const { redirect, stale, database = 0 } = this.#client;
+  #recordWrite(args: readonly Uint8Array[], isCoordinated: boolean): void {
+    const { node } = this.#all;
+    const shards = keysOf(this.#spec, args).flatMap((key) => node.shardOf(slotOfKey(key)) ?? []);
+    if (isCoordinated) recordCoordinatedWrite(this.client, node, shards);
+    else for (const group of shards) this.client.wrote?.(group);
+  }
+
+  #execute(spec: CommandSpec, args: readonly Uint8Array[], done: (reply: Reply, isCoordinated: boolean) => void): void {
+    const { node } = this.#all;
+    const { redirect, stale, database = 0 } = this.client;
+    const { slot, spansShards } = locate(keysOf(spec, args), node);
+    let isCoordinated = false;
+    const coordinate = (): void => {
+      isCoordinated = true;
+      node.coordinate(request);
+    };
     const complete = (reply: Reply): void => {
+      if (needsCoordinator(reply)) return coordinate();
       this.#isInFlight = false;
-      if (!this.#isOver) done(reply);
+      done(reply, isCoordinated);
     };
-    const slot = inDatabase(database, this.#slot);
-    executeOrCoordinate(this.#all.node, { spec, args, slot, redirect, stale, complete });
-  }
-
-  /** Passes on a notification that this client will not use, so that the next blocked client is woken immediately. */
-  #passOn({ at }: KeyOffer): void {
-    const { keys, keyConditions } = this.#blocking;
-    const only = {
-      keys: keys.slice(at, at + 1),
-      ...(keyConditions && { keyConditions: keyConditions.slice(at, at + 1) }),
-    };
-    this.#askLeader({ ...this.#blocking, ...only }, 0, 0, () => undefined);
-  }
-
-  #awaitKey(): void {
-    if (this.#hasTimedOut) return this.#finish(NIL_ARRAY);
-    const { timeoutMs } = this.#blocking;
-    const askedMs = this.#all.nowMs;
-    const waitedMs = askedMs - this.#sinceMs;
-    this.#askLeader(this.#blocking, waitedMs, timeoutMs === 0 ? undefined : timeoutMs - waitedMs, (reply) => {
-      const ready = decodeKeyOffer(reply);
-      // The client may have disconnected meanwhile.
-      if (this.#isOver) return ready && this.#passOn(ready);
-      if (ready !== undefined) return this.attempt(ready);
-      // Back off, because an error or a leader that steps down replies immediately.
-      if (this.#all.nowMs - askedMs < RETRY_MS) this.retryAtMs = askedMs + RETRY_MS;
-      else this.#awaitKey();
-    });
-  }
-
-  #askLeader(
-    blocking: BlockingRequest,
-    waitedMs: number,
-    leftMs: number | undefined,
-    complete: (reply: Reply) => void,
-  ): void {
-    const args = encodeKeyWait(blocking, waitedMs, leftMs);
-    sendToShard({ ...this.#client, stale: false }, this.#all.node, KEY_WAIT, this.#slot, args, complete);
+    const request = { spec, args, slot: inDatabase(database, slot), redirect, stale, complete };
+    this.#isInFlight = true;
+    if (spansShards) coordinate();
+    else node.execute(request);
   }
 
   get #hasTimedOut(): boolean {
     const { timeoutMs } = this.#blocking;
-    return timeoutMs > 0 && this.#all.nowMs - this.#sinceMs >= timeoutMs;
+    return timeoutMs > 0 && this.#all.node.nowMs - this.sinceMs >= timeoutMs;
   }
 
-  /** The time of the next timeout or retry. */
+  /** The time of the next timeout or poll. */
   get nextMs(): number {
     const { timeoutMs } = this.#blocking;
-    return Math.min(this.retryAtMs, timeoutMs > 0 ? this.#sinceMs + timeoutMs : Number.POSITIVE_INFINITY);
+    const pollMs = this.#polls?.nextMs ?? Number.POSITIVE_INFINITY;
+    return timeoutMs > 0 ? Math.min(pollMs, this.sinceMs + timeoutMs) : pollMs;
   }
 
   /** Returns false if the client is no longer blocked. */
-  tick(nowMs: number): boolean {
-    if (this.#isOver) return false;
-    if (!this.#isInFlight && this.#hasTimedOut) this.#finish(NIL_ARRAY);
-    else if (nowMs >= this.retryAtMs) {
-      this.retryAtMs = Number.POSITIVE_INFINITY;
-      this.#awaitKey();
-    }
+  tick(): boolean {
+    if (this.wantsOffer && this.#hasTimedOut) this.#finish(NIL_ARRAY);
+    else this.#polls?.renew();
     return !this.#isOver;
   }
 
   #finish(reply: Reply): void {
-    this.#isOver = true;
+    this.#end();
     this.later.complete(reply);
   }
+
+  #end(): void {
+    if (this.#isOver) return;
+    this.#isOver = true;
+    this.#polls?.cancel();
+  }
+}
+
+/** Returns the slot of a request with these keys, and whether only the coordinator can run it. */
+function locate(keys: readonly Uint8Array[], node: NodeApi): { readonly slot: Slot; readonly spansShards: boolean } {
+  const slots = keys.map(slotOfKey);
+  const first = slots[0] as Slot;
+  return {
+    slot: slots.every((slot) => slot === first) ? first : inAnySlots(first),
+    spansShards: slots.some((slot) => node.shardOf(slot) !== node.shardOf(first)),
+  };
 }
 
 class BlockedClients {
   readonly node: NodeApi;
   readonly #open: Set<BlockedClient> = new Set();
+  readonly #randomBytes: (count: number) => Uint8Array;
+  #lastPollId: number = NO_POLL_ID;
 
-  constructor(node: NodeApi) {
+  constructor(node: NodeApi, randomBytes: (count: number) => Uint8Array) {
     this.node = node;
-    node.onTick((nowMs) => {
+    this.#randomBytes = randomBytes;
+    node.onTick(() => {
       let nextMs = Number.POSITIVE_INFINITY;
       for (const wait of this.#open) {
-        if (wait.tick(nowMs)) nextMs = Math.min(nextMs, wait.nextMs);
+        if (wait.tick()) nextMs = Math.min(nextMs, wait.nextMs);
         else this.#open.delete(wait);
       }
       return nextMs;
     });
   }
 
-  get nowMs(): number {
-    return this.node.nowMs;
+  /**
+   * Ids count up from a random start, so those of two nodes hardly ever meet. If they do, a poll is merely repeated.
+   * Leaders of older releases reject ids, and there are none once the cluster has a coordinator.
+   */
+  nextPollId(): number {
+    if (coordinatorOf(this.node.map) === undefined) return NO_POLL_ID;
+    if (this.#lastPollId === NO_POLL_ID) {
+      const bytes = this.#randomBytes(6);
+      this.#lastPollId = u32At(bytes, 0) + u16At(bytes, 4) * 2 ** 32;
+    }
+    this.#lastPollId = (this.#lastPollId % POLL_ID_MAX) + 1;
+    return this.#lastPollId;
   }
 
-  begin(spec: CommandSpec, args: readonly Uint8Array[], client: KeyspaceClient): Reply | AsyncReply {
-    const slot = validateCommand(spec, args, client.redirect ? undefined : (at) => this.node.shardOf(at));
-    if (typeof slot !== "number") return slot;
+  /** The dispatcher has validated the command, and has rejected keys that this client may not use together. */
+  begin(spec: CommandSpec, args: readonly Uint8Array[], client: KeyspaceClient): AsyncReply {
     // Copy the arguments, which are views of the connection's input buffer.
-    const kept = args.map((arg) => arg.slice());
-    const blocking = spec.blocks?.(kept);
-    assert(blocking !== undefined, "the command is a blocking command");
-    const wait = new BlockedClient(client, this, spec, kept, slot, blocking);
+    const wait = new BlockedClient(
+      client,
+      this,
+      spec,
+      args.map((arg) => arg.slice()),
+    );
     this.#open.add(wait);
     wait.begin();
     return wait.later;
@@ -198,8 +220,11 @@ class BlockedClients {
 }
 
 /** Returns the handlers of all blocking commands. */
-export function blockingHandlers(node: NodeApi): NodeHandlers<KeyspaceClient> {
-  const waits = new BlockedClients(node);
+export function blockingHandlers(
+  node: NodeApi,
+  randomBytes: (count: number) => Uint8Array,
+): NodeHandlers<KeyspaceClient> {
+  const waits = new BlockedClients(node, randomBytes);
   const those = allCommands.filter(({ blocks }) => blocks !== undefined);
   return Object.fromEntries(
     those.map((spec) => [

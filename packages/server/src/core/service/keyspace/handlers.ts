@@ -108,7 +108,7 @@ export function keyspaceHandlers(
   const keys = new KeysCommand(node, uptimeMs);
   const operations = new ShardOperations(node);
   return {
-    ...blockingHandlers(node),
+    ...blockingHandlers(node, randomBytes),
     "cluster|countkeysinslot": (args, client) => countInSlot(args, client, node),
     "cluster|getkeysinslot": (args, client) => keysInSlot(args, client, node),
     dbsize: (_, client) => size(client, node),

@@ -8,6 +8,7 @@ export function flushDatabase({ keyspace, counts, context }: CommandState, datab
   keyspace.clear(database);
   counts.clear(database);
   context.pages.clear(database);
+  context.history?.flushed();
   context.watch?.allWritten();
 }
 

@@ -338,6 +338,8 @@ export class FakeNode implements NodeApi {
     throw new Error("a fake node has no membership to change");
   }
 
+  readonly atomicReads: NodeApi["atomicReads"] = { reads: 0, conflicts: 0 };
+
   changeSettings(settings: NonNullable<ClusterMap["settings"]>, complete: (reply: Reply) => void): void {
     this.map = { ...this.map, settings: { ...this.map.settings, ...settings } };
     complete(OK);

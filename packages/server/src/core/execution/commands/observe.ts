@@ -1,0 +1,74 @@
+import { defineInternalCommand } from "./define.ts";
+import { err } from "./errors.ts";
+import { array, integer } from "./replies.ts";
+import { slotFor } from "./slots.ts";
+import { ALL_KEYS, type CommandSpec, type Handler, NOT_RESIDENT, type Reply } from "./types.ts";
+
+/** What a shard has seen of some keys at one moment. */
+export interface Observation {
+  /** The place of the first command that the shard had not applied. */
+  readonly place: number;
+  /** No command after this place has written or deleted any of the keys. Expiry is not a command. */
+  readonly lastChange: number;
+  /** The number of keys that exist, which is the reply of EXISTS. */
+  readonly existing: number;
+  /** The reply of MGET, if it was asked for. */
+  readonly values: Reply | undefined;
+}
+
+/** The internal reads with which a node reads keys of several shards atomically (`dispatch/atomic-read.ts`). */
+export type ObservingCommands = {
+  readonly exists: CommandSpec;
+  readonly values: CommandSpec;
+  /** Like `exists`, but its look-ups do not count as keyspace hits or misses. */
+  readonly confirm: CommandSpec;
+};
+
+const NO_HISTORY = err("only a shard can observe keys, and only outside a transaction");
+
+/** Looks every key up through the context, so that the read waits for locks and for log time like any other. */
+const observe =
+  (then: Handler | undefined, isCounted: boolean): Handler =>
+  (context, slot, keys) => {
+    const { history } = context;
+    if (history === undefined) return NO_HISTORY;
+    let isComplete = true;
+    let lastChange = 0;
+    let existing = 0;
+    for (const key of keys) {
+      const row = context.head(slot, key);
+      if (row === undefined) isComplete = false;
+      else lastChange = Math.max(lastChange, history.lastChangeOf(slotFor(slot, key), key));
+      if (row) existing += 1;
+    }
+    if (!isCounted) history.forgetLookups();
+    const values = then?.(context, slot, keys);
+    if (!isComplete || values === NOT_RESIDENT) return NOT_RESIDENT;
+    if (values?.type === "error") return values;
+    const numbers = [history.place, lastChange, existing].map((number) => integer(number));
+    return array(values === undefined ? numbers : [...numbers, values]);
+  };
+
+export function observingCommands(mget: CommandSpec): ObservingCommands {
+  const read = (name: string, opcode: number, run: Handler): CommandSpec =>
+    defineInternalCommand({ name, opcode, level: 3, arity: -2, flags: ["readonly"], keys: ALL_KEYS, run });
+  return {
+    exists: read("observe.exists", 240, observe(undefined, true)),
+    values: read("observe.values", 241, observe(mget.run, false)),
+    confirm: read("observe.confirm", 242, observe(undefined, false)),
+  };
+}
+
+/** Returns undefined if the reply is an error. */
+export function decodeObservation(reply: Reply): Observation | undefined {
+  const [place, lastChange, existing, values] = reply.type === "array" ? reply.items : [];
+  if (place?.type !== "integer" || lastChange?.type !== "integer" || existing?.type !== "integer") return undefined;
+  return { place: Number(place.value), lastChange: Number(lastChange.value), existing: Number(existing.value), values };
+}
+
+/**
+ * True if the keys have stayed the same from one observation to a later one. The two may come from different replicas.
+ * A key that expires in between lowers the count, and only a write could raise it again.
+ */
+export const areUnchanged = (first: Observation, later: Observation): boolean =>
+  later.lastChange < first.place && later.existing === first.existing;

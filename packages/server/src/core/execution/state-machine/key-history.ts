@@ -1,0 +1,72 @@
+import { databaseOf, type Slot } from "../../base/index.ts";
+import type { Keyspace } from "../../storage/store/index.ts";
+import type { KeyHistory } from "../commands/index.ts";
+import type { AppliedState } from "./applied.ts";
+import type { Databases } from "./databases.ts";
+
+/** With this many buckets, a deletion rarely shares one with a key that is being read. They take 128 KiB. */
+const BUCKETS = 16_384;
+
+/** FNV-1a. A collision only makes a read try again, so the hash needs no seed. */
+function bucketOf(slot: Slot, key: Uint8Array): number {
+  let hash = 0x811c_9dc5 ^ databaseOf(slot);
+  for (const byte of key) hash = Math.imul(hash ^ byte, 0x0100_0193);
+  return (hash ^ (hash >>> 16)) & (BUCKETS - 1);
+}
+
+interface LookupCounts {
+  found: number;
+  missed: number;
+}
+
+/**
+ * Tells when a key last changed. A row has its version for that. A deleted key has no row, so this class records the
+ * places of deletions in a hash table. The table is not replicated, and exists only once a read has asked for it.
+ */
+export class ShardKeyHistory implements KeyHistory {
+  readonly #keyspace: Pick<Keyspace, "head">;
+  readonly #applied: AppliedState;
+  readonly #databases: Databases;
+  readonly #counts: LookupCounts;
+  #deletions: Float64Array | undefined;
+  /** Any key may have been deleted at this place: by a flush, or because the table did not exist yet. */
+  #anyDeletedAt = 0;
+
+  constructor(keyspace: Pick<Keyspace, "head">, applied: AppliedState, databases: Databases, counts: LookupCounts) {
+    this.#keyspace = keyspace;
+    this.#applied = applied;
+    this.#databases = databases;
+    this.#counts = counts;
+  }
+
+  get place(): number {
+    return this.#applied.place;
+  }
+
+  lastChangeOf(slot: Slot, key: Uint8Array): number {
+    if (this.#deletions === undefined) {
+      this.#deletions = new Float64Array(BUCKETS);
+      this.#anyDeletedAt = this.place - 1;
+    }
+    const row = this.#keyspace.head(slot, key);
+    const changedAt = row?.version ?? Math.max(this.#anyDeletedAt, this.#deletions[bucketOf(slot, key)] as number);
+    return Math.max(changedAt, this.#databases.lastSwapOf(databaseOf(slot)));
+  }
+
+  forgetLookups(): void {
+    this.#counts.found = 0;
+    this.#counts.missed = 0;
+  }
+
+  /** Call this before a row is deleted. Removing an expired row changes nothing that a client can see. */
+  deleting(slot: Slot, key: Uint8Array, hasExpired: boolean): void {
+    if (this.#deletions === undefined) return;
+    const changedAt = (hasExpired ? this.#keyspace.head(slot, key)?.version : undefined) ?? this.place;
+    const bucket = bucketOf(slot, key);
+    this.#deletions[bucket] = Math.max(this.#deletions[bucket] as number, changedAt);
+  }
+
+  flushed(): void {
+    this.#anyDeletedAt = this.place;
+  }
+}

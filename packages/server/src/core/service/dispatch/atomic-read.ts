@@ -1,0 +1,92 @@
+import { assert, type GroupId, inAnySlots, inDatabase, mark } from "../../base/index.ts";
+import {
+  areUnchanged,
+  type CommandSpec,
+  decodeObservation,
+  integer,
+  NIL,
+  type Observation,
+  observing,
+  type Reply,
+  slotOfKey,
+} from "../../execution/commands/index.ts";
+import type { NodeApi } from "../../node/index.ts";
+import { CollectedReply, type KeyspaceClient } from "../keyspace/index.ts";
+import { inKeyOrder, type Parts, type Replies, sendParts } from "./parts.ts";
+
+/** Keys that change during this many attempts are hot, and the coordinator reads them under locks instead. */
+const ATTEMPTS_MAX = 2;
+
+/** An MGET, EXISTS or TOUCH whose keys are in several shards. */
+export interface SplitRead {
+  readonly spec: CommandSpec;
+  readonly args: readonly Uint8Array[];
+  readonly parts: Parts;
+}
+
+/**
+ * Reads keys of several shards atomically, without locks and without a log entry. Every shard reads its part, and when
+ * all have, every shard confirms that its keys have not changed since. So all keys had those values at the moment
+ * between the two rounds.
+ *
+ * A transaction that one shard has applied and another has not cannot slip through: the other shard holds its locks,
+ * and a read of a locked key waits until the transaction has been applied there too.
+ */
+export function readAtomically(
+  read: SplitRead,
+  client: KeyspaceClient,
+  node: NodeApi,
+  complete: (reply: Reply) => void,
+): void {
+  const { parts } = read;
+  const memory = new CollectedReply(node.admission.replies);
+  const hasValues = read.spec.name === "mget";
+  const observe = (spec: CommandSpec, then: (observations: ReadonlyMap<GroupId, Observation>) => void): void =>
+    sendParts(spec, parts, client, node, memory, (result) => {
+      if (!("type" in result)) return then(decodeAll(result));
+      memory.end();
+      complete(result);
+    });
+  const attempt = (number: number): void =>
+    observe(hasValues ? observing.values : observing.exists, (first) =>
+      observe(observing.confirm, (later) => {
+        memory.end();
+        if ([...first].every(([group, seen]) => areUnchanged(seen, later.get(group) as Observation))) {
+          return complete(hasValues ? joinValues(parts, first) : joinCounts(first));
+        }
+        node.atomicReads.conflicts += 1;
+        mark("atomic read: a key has changed");
+        if (number < ATTEMPTS_MAX) attempt(number + 1);
+        else coordinate(read, client, node, complete);
+      }),
+    );
+  node.atomicReads.reads += 1;
+  attempt(1);
+}
+
+function decodeAll(replies: Replies): Map<GroupId, Observation> {
+  const observations = new Map<GroupId, Observation>();
+  for (const [group, reply] of replies) {
+    const observation = decodeObservation(reply);
+    assert(observation !== undefined, "a shard replies with an observation or an error");
+    observations.set(group, observation);
+  }
+  return observations;
+}
+
+const joinValues = (parts: Parts, observations: ReadonlyMap<GroupId, Observation>): Reply =>
+  inKeyOrder(parts, new Map([...observations].map(([group, { values = NIL }]) => [group, values])));
+
+const joinCounts = (observations: ReadonlyMap<GroupId, Observation>): Reply =>
+  integer([...observations.values()].reduce((sum, { existing }) => sum + existing, 0));
+
+function coordinate(
+  { spec, args }: SplitRead,
+  { database = 0 }: KeyspaceClient,
+  node: NodeApi,
+  complete: (reply: Reply) => void,
+): void {
+  mark("atomic read: goes to the coordinator");
+  const slot = inDatabase(database, inAnySlots(slotOfKey(args[0] as Uint8Array)));
+  node.coordinate({ spec, args, slot, redirect: false, stale: false, complete });
+}

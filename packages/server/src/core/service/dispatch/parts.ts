@@ -1,0 +1,88 @@
+import { assert, type GroupId, type Slot } from "../../base/index.ts";
+import {
+  array,
+  type CommandSpec,
+  keysOf,
+  NIL,
+  type Reply,
+  replyBytes,
+  SLOT_NOT_SERVED,
+  slotOfKey,
+  validateCommand,
+  valuesTooLong,
+} from "../../execution/commands/index.ts";
+import type { NodeApi } from "../../node/index.ts";
+import { type CollectedReply, failureOf, type KeyspaceClient, sendToShard } from "../keyspace/index.ts";
+
+/** The part of a command that one shard executes. */
+interface Part {
+  /** The result of validation, which also tells the shard whether the keys span several slots. */
+  slot: Slot;
+  readonly args: Uint8Array[];
+  /** The positions of this part's keys among the keys of the whole command. */
+  readonly positions: number[];
+}
+
+export type Parts = ReadonlyMap<GroupId, Part>;
+export type Replies = ReadonlyMap<GroupId, Reply>;
+
+/** Groups the keys by shard. Returns an error, before anything has been executed, if a part is invalid. */
+export function partsOf(spec: CommandSpec, args: readonly Uint8Array[], node: NodeApi): Parts | Reply {
+  const { step } = spec.keys;
+  const parts = new Map<GroupId, Part>();
+  for (const [position, key] of keysOf(spec, args).entries()) {
+    const slot = slotOfKey(key);
+    const group = node.shardOf(slot);
+    if (group === undefined) return SLOT_NOT_SERVED;
+    const part = parts.get(group) ?? { slot, args: [], positions: [] };
+    parts.set(group, part);
+    for (let at = position * step; at < (position + 1) * step; at += 1) part.args.push(args[at] as Uint8Array);
+    part.positions.push(position);
+  }
+  for (const part of parts.values()) {
+    const admitted = validateCommand(spec, part.args, (slot) => node.shardOf(slot), undefined, node.requestLimits);
+    if (typeof admitted !== "number") return admitted;
+    part.slot = admitted;
+  }
+  return parts;
+}
+
+/**
+ * Sends every shard its part, and calls `done` once: with all replies if none is an error, and otherwise with one error.
+ * The replies are added to `memory`, which the caller must end.
+ */
+export function sendParts(
+  spec: CommandSpec,
+  parts: Parts,
+  client: KeyspaceClient,
+  node: NodeApi,
+  memory: CollectedReply,
+  done: (result: Replies | Reply) => void,
+): void {
+  const replies = new Map<GroupId, Reply>();
+  let refusal: Reply | undefined;
+  for (const [group, part] of parts) {
+    sendToShard(client, node, spec, part.slot, part.args, (reply) => {
+      if (refusal !== undefined) return;
+      refusal = memory.grow(replyBytes(reply), valuesTooLong);
+      if (refusal !== undefined) return done(refusal);
+      replies.set(group, reply);
+      if (replies.size < parts.size) return;
+      done(
+        failureOf(spec, replies, "some shards have done their part", "Send the command again to complete it.") ??
+          replies,
+      );
+    });
+  }
+}
+
+/** Joins replies that have one item for each key. */
+export function inKeyOrder(parts: Parts, replies: Replies): Reply {
+  const items: Reply[] = [];
+  for (const [group, { positions }] of parts) {
+    const reply = replies.get(group);
+    assert(reply?.type === "array", "a shard answers with a value for each key");
+    for (const [at, position] of positions.entries()) items[position] = reply.items[at] ?? NIL;
+  }
+  return array(items);
+}

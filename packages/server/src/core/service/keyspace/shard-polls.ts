@@ -1,0 +1,132 @@
+import { type GroupId, inAnySlots, type Slot } from "../../base/index.ts";
+import { type BlockingRequest, slotOfKey } from "../../execution/commands/index.ts";
+import { decodeKeyOffer, encodeKeyWait, KEY_WAIT, NO_POLL_ID } from "../../execution/state-machine/index.ts";
+import type { NodeApi } from "../../node/index.ts";
+import { type KeyspaceClient, sendToShard } from "./shards.ts";
+
+/** The minimum interval between polls of a shard, if its leader answers immediately without a ready key. */
+const RETRY_MS = 50;
+
+/** The keys of a blocking command that one shard has. */
+interface Part {
+  slot: Slot;
+  /** The positions of these keys in `BlockingRequest.keys`, in ascending order. */
+  readonly positions: number[];
+  /** The id of the poll that is in flight. */
+  pollId: number | undefined;
+  retryAtMs: number;
+}
+
+/** Elements that a shard's leader keeps for this client. It offers them to no other until they are taken or released. */
+export interface Offer {
+  /** The position of the key in `BlockingRequest.keys`. */
+  readonly at: number;
+  readonly countMax: number;
+  /** The same shard has all keys before this one, so its leader has considered them. */
+  readonly hasPriority: boolean;
+  /** The same shard has all keys. */
+  readonly isFromOnlyShard: boolean;
+  /** Lets the leader serve the next blocked client at once. */
+  release(): void;
+}
+
+/** What the polls need of their blocked client. */
+export interface Poller {
+  readonly client: KeyspaceClient;
+  readonly sinceMs: number;
+  /** False while the client takes an offer, and once it is no longer blocked. */
+  readonly wantsOffer: boolean;
+  take(offer: Offer): void;
+}
+
+/** The long polls of one blocked client, one at the leader of each shard that has some of its keys. */
+export class ShardPolls {
+  readonly #node: NodeApi;
+  readonly #nextPollId: () => number;
+  readonly #poller: Poller;
+  readonly #blocking: BlockingRequest;
+  readonly #parts: readonly Part[];
+
+  constructor(node: NodeApi, nextPollId: () => number, poller: Poller, blocking: BlockingRequest) {
+    this.#node = node;
+    this.#nextPollId = nextPollId;
+    this.#poller = poller;
+    this.#blocking = blocking;
+    const parts = new Map<GroupId | undefined, Part>();
+    for (const [position, key] of blocking.keys.entries()) {
+      const slot = slotOfKey(key);
+      const group = node.shardOf(slot);
+      const part = parts.get(group) ?? { slot, positions: [], pollId: undefined, retryAtMs: 0 };
+      parts.set(group, part);
+      if (slot !== part.slot) part.slot = inAnySlots(part.slot);
+      part.positions.push(position);
+    }
+    this.#parts = [...parts.values()];
+  }
+
+  /** Polls every shard that has no poll in flight and is not being backed off from. */
+  renew(): void {
+    for (const part of this.#parts) this.#poll(part);
+  }
+
+  /** The time at which `renew` has to be called. */
+  get nextMs(): number {
+    let nextMs = Number.POSITIVE_INFINITY;
+    for (const { pollId, retryAtMs } of this.#parts) if (pollId === undefined) nextMs = Math.min(nextMs, retryAtMs);
+    return nextMs;
+  }
+
+  /**
+   * Withdraws the polls in flight. A busy worker would otherwise leave hundreds of them at the shards of its idle
+   * queues, and each would be offered the next element in turn.
+   */
+  cancel(): void {
+    for (const part of this.#parts) {
+      if (part.pollId !== undefined && part.pollId !== NO_POLL_ID) this.#release(part, part.positions, part.pollId);
+    }
+  }
+
+  #poll(part: Part): void {
+    const askedMs = this.#node.nowMs;
+    if (!this.#poller.wantsOffer || part.pollId !== undefined || askedMs < part.retryAtMs) return;
+    const { timeoutMs } = this.#blocking;
+    const waitedMs = askedMs - this.#poller.sinceMs;
+    const leftMs = timeoutMs === 0 ? undefined : timeoutMs - waitedMs;
+    // The client's next tick ends the wait.
+    if (leftMs !== undefined && leftMs <= 0) return;
+    const pollId = this.#nextPollId();
+    part.pollId = pollId;
+    const args = encodeKeyWait(this.#restrictedTo(part.positions), waitedMs, leftMs, pollId);
+    sendToShard({ ...this.#poller.client, stale: false }, this.#node, KEY_WAIT, part.slot, args, (reply) => {
+      part.pollId = undefined;
+      const ready = decodeKeyOffer(reply);
+      const at = ready && part.positions[ready.at];
+      if (ready === undefined || at === undefined) {
+        // Back off, because an error or a leader that steps down replies immediately.
+        part.retryAtMs = askedMs + RETRY_MS;
+        return this.#poll(part);
+      }
+      const release = (): void => this.#release(part, [at], pollId);
+      if (!this.#poller.wantsOffer) return release();
+      this.#poller.take({
+        at,
+        countMax: ready.countMax,
+        hasPriority: at === ready.at,
+        isFromOnlyShard: this.#parts.length === 1,
+        release,
+      });
+    });
+  }
+
+  #release({ slot }: Part, positions: readonly number[], pollId: number): void {
+    const args = encodeKeyWait(this.#restrictedTo(positions), 0, 0, pollId);
+    // If this is lost, the leader ends the poll or the offer after a while.
+    sendToShard({ ...this.#poller.client, stale: false }, this.#node, KEY_WAIT, slot, args, () => undefined);
+  }
+
+  #restrictedTo(positions: readonly number[]): BlockingRequest {
+    const { keys, keyConditions } = this.#blocking;
+    const pick = (all: readonly Uint8Array[]): Uint8Array[] => positions.map((at) => all[at] as Uint8Array);
+    return { ...this.#blocking, keys: pick(keys), ...(keyConditions && { keyConditions: pick(keyConditions) }) };
+  }
+}

@@ -1,0 +1,224 @@
+import { encodeCommand } from "@sherd/client/protocol";
+import { groupId, LEVEL_2, latin1Bytes, META_GROUP } from "sherd/core/base";
+import { slotOfKey } from "sherd/core/execution/commands";
+import { coordinatorOf, FIRST_MARKS, type LevelMarks, NEW_MARKS } from "sherd/core/replication/cluster";
+import { afterEach, beforeAll, describe, expect, test } from "vitest";
+import { shown } from "../../server/src/core/execution/commands/testing/rows.ts";
+import type { SimHost } from "./node/index.ts";
+import { Scenario } from "./testing/scenario.ts";
+import { RollingUpgrade } from "./upgrade.ts";
+import { ClientConnection } from "./workload/connection.ts";
+
+/** Much less than the 2 s after which a leader withdraws an offer, and the 1 s after which a poll is repeated. */
+const PROMPTLY_MS = 300;
+
+/** The keys a, b and c are in different shards of this cluster. */
+const threeShards = (marks: LevelMarks = NEW_MARKS): Scenario => new Scenario(8n, undefined, {}, 0, marks, {}, 3);
+
+class Client {
+  static readonly open: Set<Client> = new Set();
+  readonly replies: string[] = [];
+  readonly #scenario: Scenario;
+  readonly #connection: ClientConnection;
+  /** Is called after each reply. */
+  onReply: (reply: string) => void = () => {};
+
+  constructor(scenario: Scenario, at: number) {
+    const { world, cluster } = scenario;
+    this.#scenario = scenario;
+    Client.open.add(this);
+    this.#connection = ClientConnection.open(world, world.random.stream("clients"), cluster.hosts[at % 3]!, false, {
+      onReply: (reply) => {
+        this.replies.push(shown(reply));
+        this.onReply(shown(reply));
+      },
+      onBroken: () => undefined,
+    })!;
+  }
+
+  send(line: string): this {
+    const [name = "", ...args] = line.split(" ");
+    this.#connection.send(encodeCommand([name, ...args.map(latin1Bytes)]));
+    return this;
+  }
+
+  /** Sends the commands one by one, and returns the last reply. */
+  ask(...lines: readonly string[]): string {
+    for (const line of lines) {
+      const before = this.replies.length;
+      this.send(line);
+      this.#scenario.waitUntil(line, () => this.replies.length > before);
+    }
+    return this.replies.at(-1) as string;
+  }
+
+  close(): void {
+    if (Client.open.delete(this)) this.#connection.close();
+  }
+}
+
+/** Connects a client to each node in turn, and lets it block before the next one. */
+function block(scenario: Scenario, ...lines: readonly string[]): Client[] {
+  return lines.map((line, at) => {
+    const client = new Client(scenario, at).send(line);
+    scenario.runFor(100);
+    expect(client.replies).toEqual([]);
+    return client;
+  });
+}
+
+function repliesOf(scenario: Scenario, clients: readonly Client[]): (string | undefined)[] {
+  scenario.runFor(PROMPTLY_MS);
+  return clients.map(({ replies }) => replies[0]);
+}
+
+describe("the coordinator's shard", () => {
+  test("exists in a new cluster before a node is ready, is hidden from clients, and survives a power failure", () => {
+    const scenario = threeShards();
+    const { hosts } = scenario.cluster;
+    const isUp = ({ node }: SimHost): boolean => node?.status().ready === true && coordinatorOf(node.map) === 4;
+    expect(hosts.every(isUp)).toBe(true);
+    const client = new Client(scenario, 0);
+    expect(client.ask("info cluster")).toContain("cluster_shards:3");
+    expect(client.ask("cluster shards").match(/"slots"/g)).toHaveLength(3);
+    expect(client.ask("config set ordered-pipelines yes")).toBe("OK");
+    for (const host of hosts) host.process?.crash("power");
+    for (const host of hosts) host.start();
+    scenario.waitUntil("ready again", () => hosts.every(isUp));
+    expect(new Client(scenario, 2).ask("config get ordered-pipelines atomic-multi*")).toBe(
+      '["atomic-multi-key-commands" "yes" "ordered-pipelines" "yes"]',
+    );
+  });
+
+  test("is added when an upgrade is finished, also with a node down, and leaves atomic commands off", () => {
+    const scenario = threeShards({ ...FIRST_MARKS, marked: LEVEL_2 });
+    const { hosts } = scenario.cluster;
+    const leader = hosts.find(({ node }) => node?.replicaOf(META_GROUP)?.leads) as SimHost;
+    const late = scenario.others(leader)[0] as SimHost;
+    const client = new Client(scenario, hosts.indexOf(leader));
+    expect(client.ask("config set atomic-multi-key-commands yes")).toMatch(/SHERD_LEVEL_NOT_YET/);
+    late.process?.crash("process");
+    scenario.runFor(3_000);
+    expect(new RollingUpgrade(scenario.world, hosts, false).ask(leader, [late])).toBe(true);
+    const hasLeader = ({ node }: SimHost): boolean => node?.replicaOf(groupId(4))?.leader !== undefined;
+    scenario.waitUntil("a coordinator", () => scenario.others(late).every(hasLeader));
+    expect(client.ask("mset a 1 b 2", "rename a c", "config get atomic*")).toBe('["atomic-multi-key-commands" "no"]');
+    late.start();
+    scenario.waitUntil("the late node", () => late.node?.status().ready === true && hasLeader(late));
+    expect(client.ask("mget a b c")).toBe('[(nil) "2" "1"]');
+  });
+});
+
+// The remaining tests share a cluster, because starting one takes longer than any of them.
+let shared: Scenario;
+
+beforeAll(() => {
+  shared = threeShards();
+  const { node } = shared.cluster.hosts[0]!;
+  expect(new Set(["a", "b", "c"].map((key) => node?.shardOf(slotOfKey(latin1Bytes(key))))).size).toBe(3);
+});
+
+afterEach(() => {
+  for (const client of Client.open) client.close();
+  shared.runFor(100);
+  new Client(shared, 0).ask("del a b c");
+});
+
+describe("reads of several shards", () => {
+  test("need neither the coordinator nor a second attempt while other keys change", () => {
+    const [reader, writer] = [new Client(shared, 0), new Client(shared, 1)];
+    writer.ask("set a 1 px 60000", "lpush c x");
+    writer.onReply = () => writer.send(writer.replies.length % 2 === 0 ? "set {b}other 1" : "del {b}other");
+    writer.send("ping");
+    for (let round = 0; round < 20; round += 1) {
+      expect([reader.ask("mget a b c a"), reader.ask("exists a b c a")]).toEqual(['["1" (nil) (nil) "1"]', "3"]);
+    }
+    expect(shared.cluster.hosts[0]?.node?.atomicReads).toEqual({ reads: 40, conflicts: 0 });
+  });
+
+  test("always find a key exactly once while it is renamed from shard to shard", () => {
+    const writer = new Client(shared, 0);
+    writer.ask("set a 1");
+    writer.onReply = () => writer.send(["rename a b", "rename b c", "rename c a"][(writer.replies.length + 2) % 3]!);
+    writer.send("rename a b");
+    // A key that changes all the time sends one reader to the coordinator.
+    for (const client of [new Client(shared, 1), new Client(shared, 2)]) {
+      client.ask("incr {b}hot");
+      client.onReply = () => client.send("incr {b}hot");
+      client.send("incr {b}hot");
+    }
+    const readers = ["exists a b c", "touch c b a {b}hot", "mget a b c"].map((line, at) => {
+      const reader = new Client(shared, at).send(line);
+      reader.onReply = () => reader.send(line);
+      return reader;
+    });
+    shared.runFor(400);
+    expect(new Set(writer.replies)).toEqual(new Set(["OK"]));
+    const seen = new Set(readers.flatMap(({ replies }) => replies));
+    expect(seen).toEqual(new Set(["1", "2", '["1" (nil) (nil)]', '[(nil) "1" (nil)]', '[(nil) (nil) "1"]']));
+    expect(shared.world.coverage.of("atomic read: goes to the coordinator")).toBeGreaterThan(0);
+  });
+});
+
+describe("clients that block on keys of several shards", () => {
+  test("take from the first key that has elements, at once and after waiting", () => {
+    const writer = new Client(shared, 1);
+    expect(writer.ask("rpush c 1", "rpush b 2", "blpop a b c 0")).toBe('["b" "2"]');
+    expect(writer.ask("del c", "blpop a b c 0.1")).toBe("(nil)");
+    const clients = block(shared, "brpop c a b 0");
+    writer.ask("multi", "rpush b 1", "rpush a 2", "exec");
+    expect(repliesOf(shared, clients)).toEqual(['["a" "2"]']);
+    expect(writer.ask("llen b")).toBe("1");
+  });
+
+  test("are served in the order in which they blocked, and pass on the offers that they do not need", () => {
+    const clients = block(
+      shared,
+      "blpop a b 0",
+      "blpop b 0",
+      "blmpop 0 2 c b left",
+      "blmove b c left left 0",
+      "blpop c 0",
+    );
+    new Client(shared, 1).ask("multi", "rpush a 1", "rpush b 2 3 4", "exec");
+    expect(repliesOf(shared, clients)).toEqual(['["a" "1"]', '["b" "2"]', '["b" ["3"]]', '"4"', '["c" "4"]']);
+  });
+
+  test("do not delay each other when a batch both pushes and takes", () => {
+    const writer = new Client(shared, 1);
+    const clients = block(shared, ...Array<string>(6).fill("brpoplpush a b 0"));
+    for (let at = 0; at < 12; at += 1)
+      new Client(shared, at).send("eval redis.call('set','c',1)redis.call('lpush','a','x') 0");
+    expect(repliesOf(shared, clients)).toEqual(Array(6).fill('"x"'));
+    expect([writer.ask("llen a"), writer.ask("llen b")]).toEqual(["6", "6"]);
+  });
+
+  test("leave no polls behind that would be offered an element first", () => {
+    const [worker, writer] = [new Client(shared, 0), new Client(shared, 1)];
+    for (let job = 0; job < 10; job += 1) {
+      worker.send("bzpopmin a b 0");
+      shared.runFor(40);
+      writer.ask(`zadd a 1 ${job}`);
+      shared.waitUntil("the job", () => worker.replies.length > job);
+    }
+    shared.runFor(20);
+    expect(shared.cluster.hosts.map(({ node }) => node?.inspect().requests.forwardsInFlight)).toEqual([0, 0, 0]);
+    const [gone, waiting] = block(shared, "bzmpop 0 2 a b min", "bzpopmax c b 0") as [Client, Client];
+    gone.close();
+    shared.runFor(20);
+    writer.ask("zadd b 7 m");
+    expect(repliesOf(shared, [waiting])).toEqual(['["b" "m" "7"]']);
+  });
+
+  test("read all streams that one transaction has added to", () => {
+    const writer = new Client(shared, 1);
+    writer.ask("xadd a 1-0 old 1", "xgroup create a g $", "xgroup create b g $ mkstream");
+    const group = "xreadgroup group g me block 0 streams a b > >";
+    const clients = block(shared, "xread block 0 streams a b $ $", group, group);
+    writer.ask("multi", "xadd b 2-0 f 1", "xadd a 3-0 f 2", "exec");
+    const both = '[["a" [["3-0" ["f" "2"]]]] ["b" [["2-0" ["f" "1"]]]]]';
+    expect(repliesOf(shared, clients)).toEqual([both, both, undefined]);
+    writer.ask("xadd b 4-0 f 3");
+    expect(repliesOf(shared, clients).at(-1)).toBe('[["b" [["4-0" ["f" "3"]]]]]');
+  });
+});
