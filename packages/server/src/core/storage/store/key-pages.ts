@@ -6,18 +6,21 @@ import type { Lifecycle } from "./lifecycle.ts";
 import { KEY_PAGES_AT_ONCE_MAX } from "./limits.ts";
 import type { MemoryDatabase } from "./memory-database.ts";
 import { successor } from "./range-reader.ts";
-import { At, DELETED, expiryAt, keyAt, kindIn, slotIn } from "./rows/row-layout.ts";
+import { At, compareKeyAt, DELETED, expiryAt, keyAt, kindIn, slotIn } from "./rows/row-layout.ts";
 import type { Rows } from "./rows/rows.ts";
 import type { FoundKey, KeyCursor, KeyPage, KeyRange } from "./types.ts";
 
 /** The first unflushed rows of a range. */
 interface Unflushed {
-  /** The expiry of each row by name: 0 for no TTL, undefined for a deleted key. */
-  readonly rows: ReadonlyMap<string, number | undefined>;
-  /** The names, sorted. */
-  readonly names: readonly string[];
-  /** True if the range has further unflushed rows. */
+  /** The rows in ascending order of their names. A deleted row has no expiry. */
+  readonly rows: readonly UnflushedRow[];
+  /** The range has further unflushed rows. */
   readonly truncated: boolean;
+}
+
+interface UnflushedRow {
+  readonly name: string;
+  readonly expiresAtMs: number | undefined;
 }
 
 interface PageRequest {
@@ -75,9 +78,9 @@ export class KeyPages {
     const start = rowKey(id, after.slot, RowClass.primary, after.key ?? "");
     const from = after.key === undefined ? start : successor(start);
     const end = rowKey(id, toSlot, (RowClass.primary + 1) as RowClass, "");
-    const unflushed = this.#unflushed(database, range, nameOf(from), nameOf(end));
+    const unflushed = this.#unflushed(database, range, nameOf(from));
     // If the unflushed rows were truncated, the page must not extend beyond the last of them.
-    const last = unflushed.truncated ? unflushed.names.at(-1) : undefined;
+    const last = unflushed.truncated ? unflushed.rows.at(-1)?.name : undefined;
     const to = last === undefined ? end : successor(keyOf(start, last));
     const snapshot = this.#engine.snapshot();
     this.#reading += 1;
@@ -100,54 +103,53 @@ export class KeyPages {
   }
 
   /** Scans the memtable, whose size is bounded, and never holds more than twice `keysMax` rows. */
-  #unflushed({ keyIndex }: MemoryDatabase, range: KeyRange, from: string, to: string): Unflushed {
+  #unflushed({ keyIndex }: MemoryDatabase, range: KeyRange, from: string): Unflushed {
     const { keysMax, toSlot } = range;
     const fromSlot = range.after.slot;
-    const rows = new Map<string, number | undefined>();
-    let end = to;
+    const rows: UnflushedRow[] = [];
+    /** The name of the last row, once the page is full. */
+    let last: string | undefined;
     let endSlot: number = toSlot;
-    let truncated = false;
     const shorten = (): void => {
-      const names = [...rows.keys()].sort();
-      for (const name of names.splice(keysMax)) rows.delete(name);
-      end = names.at(-1) as string;
-      endSlot = slotOf(end);
-      truncated = true;
+      rows.sort((one, other) => (one.name < other.name ? -1 : 1));
+      if (rows.splice(keysMax).length === 0) return;
+      last = (rows.at(-1) as UnflushedRow).name;
+      endSlot = slotOf(last);
     };
     this.#memory.eachUnflushed((owner, block, at) => {
       const flags = block.words[at + At.flags] as number;
       const slot = slotIn(flags);
       if (owner !== keyIndex || slot > endSlot || slot < fromSlot) return;
-      const name = slotName(slot) + keyAt(block, at);
-      if (name < from || (truncated ? name > end : name >= end)) return;
-      rows.set(name, kindIn(flags) === DELETED ? undefined : expiryAt(block.words, at));
-      if (rows.size > keysMax * 2) shorten();
+      // Keys are compared in place, because most of them lie outside the page and they may be long.
+      if (slot === fromSlot && compareKeyAt(block, at, from, NAME_PREFIX_LENGTH) < 0) return;
+      if (slot === endSlot && last !== undefined && compareKeyAt(block, at, last, NAME_PREFIX_LENGTH) > 0) return;
+      const expiresAtMs = kindIn(flags) === DELETED ? undefined : expiryAt(block.words, at);
+      if (rows.push({ name: slotName(slot) + keyAt(block, at), expiresAtMs }) > keysMax * 2) shorten();
     });
-    if (rows.size > keysMax) shorten();
-    return { rows, names: [...rows.keys()].sort(), truncated };
+    shorten();
+    return { rows, truncated: last !== undefined };
   }
 
   /** Returns the merged keys, or undefined after reporting corruption. */
   #mergeWithUnflushed(
     request: PageRequest,
     { rows, complete, damage }: RangeResult,
-    { rows: newer, names }: Unflushed,
+    { rows: newer }: Unflushed,
     withExpiries: boolean,
   ): FoundKey[] | undefined {
     const keys: FoundKey[] = [];
     let next = 0;
     const takeUpTo = (name: string | undefined): void => {
-      for (; next < names.length; next += 1) {
-        const own = names[next] as string;
+      for (; next < newer.length; next += 1) {
+        const { name: own, expiresAtMs } = newer[next] as UnflushedRow;
         if (name !== undefined && own > name) return;
-        const expiresAtMs = newer.get(own);
         if (expiresAtMs !== undefined) keys.push(found(own, expiresAtMs));
       }
     };
     for (const [key, value] of rows) {
       const name = nameOf(key);
       takeUpTo(name);
-      if (newer.has(name)) continue;
+      if (newer[next - 1]?.name === name) continue;
       const row = withExpiries ? this.#codec.readRow(key, value) : undefined;
       if (withExpiries && row === undefined) return this.#reportCorruption(request, `The row ${JSON.stringify(name)}`);
       keys.push(found(name, row?.expiresAtMs ?? 0));

@@ -76,6 +76,18 @@ export function keyAt({ words, bytes }: BlockMemory, at: number): string {
   return latin1(bytes.subarray(from, from + keyBytesAt(words, at)));
 }
 
+/** Compares the row's key with the end of a latin1 string, which begins at `from`. It creates no string. */
+export function compareKeyAt({ words, bytes }: BlockMemory, at: number, text: string, from: number): number {
+  const start = (at + HEAD_WORDS) * 4;
+  const length = keyBytesAt(words, at);
+  const shared = Math.min(length, text.length - from);
+  for (let i = 0; i < shared; i += 1) {
+    const difference = (bytes[start + i] as number) - text.charCodeAt(from + i);
+    if (difference !== 0) return difference;
+  }
+  return length - (text.length - from);
+}
+
 /**
  * Returns a view of the payload. Unless the row is `shared`, the view is valid only until the row changes or the
  * current event ends.
