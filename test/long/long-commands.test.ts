@@ -114,8 +114,8 @@ test.each([
     const pairs = range(500_000).flatMap((at) => [`${(at * 7_919) % 500_000}`, `member:${at + 50_000}`]);
     expect(await timed("ZADD of 500,000 pairs", ["ZADD", "z", ...pairs])).toBe(450_000);
     const large =
-      "local s = string.rep(string.rep('x', 1e6), 50) redis.call('SET', KEYS[1], s) return #redis.call('GET', KEYS[1])";
-    expect(await timed("a value of 50 MB in a script", ["EVAL", large, "1", "large"])).toBe(50e6);
+      "local s = string.rep('x', 50000) for i = 1, 10 do s = s .. s end redis.call('SET', KEYS[1], s) return #redis.call('GET', KEYS[1])";
+    expect(await timed("a value of 50 MB in a script", ["EVAL", large, "1", "large"])).toBe(51_200_000);
     expect(await timed("an endless loop", ["EVAL", "while true do end", "1", "z"])).toMatch(
       /after 500000000 instructions/,
     );

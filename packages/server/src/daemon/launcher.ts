@@ -2,6 +2,7 @@ import { type ChildProcess, spawn } from "node:child_process";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
 import type { ClusterFile } from "./cluster-file.ts";
+import { mainThreadCpuTicks } from "./cpu-time.ts";
 import { wasRemoved } from "./identity.ts";
 import { STOP_MS_MAX, WATCH_MS } from "./limits.ts";
 import type { LauncherMessage, NodeMessage } from "./node-process.ts";
@@ -138,7 +139,7 @@ class SupervisedNode {
   }
 
   poll(): void {
-    if (this.running) this.#carryOut(this.supervision.poll());
+    if (this.running) this.#carryOut(this.supervision.poll(() => mainThreadCpuTicks(this.#process?.pid)));
   }
 
   stop(): void {

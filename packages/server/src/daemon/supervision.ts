@@ -52,6 +52,9 @@ export class Supervision {
   readonly #limits: SupervisionLimits;
   #state: NodeState = "starting";
   #missedPolls = 0;
+  /** How many of the missed polls found the node computing, and its CPU time at the last one. */
+  #computingPolls = 0;
+  #cpuTicks: number | undefined;
   /** The number of consecutive exits before the node had been ready for STABLE_MS. */
   #failures = 0;
   #servingSinceMs = 0;
@@ -89,15 +92,27 @@ export class Supervision {
     this.#state = "stopped";
   }
 
-  /** The supervisor must call this every `WATCH_MS`. */
-  poll(): Action[] {
+  /**
+   * The supervisor must call this every `WATCH_MS`. `cpuTicks` reads the CPU time of the node's main thread. A node that
+   * is computing gets as long as a starting one, because it would run a long command again after every restart.
+   */
+  poll(cpuTicks: () => number | undefined = () => undefined): Action[] {
     if (this.#killed || this.#state === "refused" || this.#state === "stopped") return [];
     this.#missedPolls += 1;
-    const max = this.#state === "serving" ? this.#limits.missedPollsMax : this.#limits.missedPollsStartingMax;
+    this.#countComputing(this.#missedPolls > 1 ? cpuTicks() : undefined);
+    const { missedPollsMax, missedPollsStartingMax } = this.#limits;
+    const extra = Math.min(this.#computingPolls, Math.max(0, missedPollsStartingMax - missedPollsMax));
+    const max = this.#state === "serving" ? missedPollsMax + extra : missedPollsStartingMax;
     if (this.#missedPolls <= max) return [];
     this.#killed = true;
     const seconds = Math.round((max * WATCH_MS) / 1000);
     return [{ kind: "print", text: `${this.#name} has not responded for ${seconds} s; killing it` }, { kind: "kill" }];
+  }
+
+  #countComputing(cpuTicks: number | undefined): void {
+    if (this.#missedPolls === 1) this.#computingPolls = 0;
+    if (cpuTicks !== undefined && cpuTicks > (this.#cpuTicks ?? cpuTicks)) this.#computingPolls += 1;
+    this.#cpuTicks = cpuTicks;
   }
 
   /** Records that the process exited because the node was removed from its cluster. */

@@ -1,5 +1,6 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { addressesOf, type ClusterFileNode } from "../cluster-file.ts";
+import { mainThreadCpuTicks } from "../cpu-time.ts";
 import type { RunFile } from "../data-directory.ts";
 import { isBootstrapped, wasRemoved } from "../identity.ts";
 import { STOP_MS_MAX } from "../limits.ts";
@@ -94,7 +95,7 @@ export class HostedNode {
     await this.refresh();
     if (!this.running) return;
     this.#missedPolls = this.#process.responds ? 0 : this.#missedPolls + 1;
-    for (const action of this.#supervision.poll()) {
+    for (const action of this.#supervision.poll(() => mainThreadCpuTicks(this.#process.pid))) {
       if (action.kind === "print") this.#options.print(action.text);
       else if (action.kind === "kill") await this.#reporting(() => this.#process.signal("SIGKILL"));
     }

@@ -2,7 +2,7 @@ import fc from "fast-check";
 import { expect, test } from "vitest";
 import { LEVEL_1, LEVEL_2_REQUEST_LIMITS, LEVEL_NEWEST, latin1Bytes, SherdError } from "../../base/index.ts";
 import { type CommandSpec, commandByOpcode } from "../commands/index.ts";
-import { COMMAND_LIMITS } from "./row-context.ts";
+import { COMMAND_LIMITS } from "./command-limits.ts";
 import { Entries, Replica, SLOT } from "./testing/replica.ts";
 
 const KIB = 1024;

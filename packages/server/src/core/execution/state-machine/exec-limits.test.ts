@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { COMMAND_LIMITS } from "./row-context.ts";
+import { COMMAND_LIMITS } from "./command-limits.ts";
 import { Entries, Replica } from "./testing/replica.ts";
 
 /** By type. Some leave nothing of their key, and some change pages. */

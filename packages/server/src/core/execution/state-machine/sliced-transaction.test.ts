@@ -1,6 +1,6 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { COMMAND_LIMITS } from "./row-context.ts";
+import { COMMAND_LIMITS } from "./command-limits.ts";
 import { Entries, Replica } from "./testing/replica.ts";
 
 const KIB = 1024;
