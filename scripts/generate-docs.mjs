@@ -43,9 +43,9 @@ export function commandsPage(commands, families) {
     "reply types of a successful command with keys. *Since* is the Redis version that introduced the command; it is empty for",
     "sherd's own commands.",
     "",
-    "A command with several keys is atomic. Its keys must belong to one shard on the RESP port, and to one hash slot on the",
-    "cluster port. On the RESP port, `MGET`, `MSET`, `DEL`, `UNLINK`, `EXISTS` and `TOUCH` also accept keys of different shards,",
-    "and are then atomic only within each shard ([several keys](redis.md#several-keys)).",
+    "A command with several keys is atomic. On the RESP port they may be any keys, and on the cluster port they must belong to one",
+    "hash slot. For `MGET`, `MSET`, `DEL`, `UNLINK`, `EXISTS` and `TOUCH`, atomicity across shards is a",
+    "[setting](redis.md#atomic-multi-key-commands).",
   ];
   for (const [family, { heading }] of Object.entries(families)) {
     lines.push(

@@ -257,7 +257,7 @@ export const genericCommands: readonly CommandSpec[] = defineCommands("generic",
   {
     name: "copy",
     syntax: "COPY source destination [DB database] [REPLACE]",
-    summary: "Copies a value and its TTL to another key of the same shard. REPLACE overwrites an existing key.",
+    summary: "Copies a value and its TTL to another key. REPLACE overwrites an existing key.",
     since: "6.2.0",
     complexity: "O(N) for a string of N bytes",
     opcode: 78,

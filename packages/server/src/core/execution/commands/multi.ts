@@ -22,7 +22,7 @@ export const multiCommands: readonly CommandSpec[] = defineCommands("transaction
   {
     name: "multi",
     syntax: "MULTI",
-    summary: "Starts a transaction: the following commands are queued until EXEC. Their keys must belong to one shard.",
+    summary: "Starts a transaction: the following commands are queued until EXEC.",
     since: "1.2.0",
     arity: 1,
     flags: ["noscript", "loading", "stale", "fast"],

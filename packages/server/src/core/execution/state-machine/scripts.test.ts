@@ -223,3 +223,10 @@ test("a script that EVAL cached survives a restart", () => {
   expect(shard.apply("evalsha", "e0e1f9fabfc9d4800c877a703b823ac0578ff8db", "0")).toBe("1");
   expect(shard.apply("evalsha", "e0e1f9fabfc9d4800c877a703b823ac0578ff8dc", "0")).toMatch(/^\(error\) NOSCRIPT/);
 });
+
+test("below level 3 a script can neither flush nor swap databases", () => {
+  const shard = new Shard();
+  for (const call of ["'flushdb'", "'flushall'", "'swapdb', 0, 1"]) {
+    expect(shard.apply("eval", `return redis.pcall(${call})`, "0")).toContain("not allowed from script");
+  }
+});

@@ -62,6 +62,7 @@ let done: string[];
 let proposed: Request[];
 /** Why the newest level will not be in force soon. */
 let obstacle: string | undefined;
+let coordinator: GroupId | undefined;
 let router: Router;
 
 beforeEach(() => {
@@ -77,6 +78,7 @@ beforeEach(() => {
     arrivedMs: [],
   };
   remote = undefined;
+  coordinator = undefined;
   forwarded = [];
   done = [];
   proposed = [];
@@ -87,7 +89,7 @@ beforeEach(() => {
     get current(): ClusterMap {
       const addresses = { host: "10.0.0.2", clusterPort: 7379 };
       const shards = [{ group: GROUP, replicas: members }];
-      return { shards, nodes: new Map([[OTHER, { addresses }]]) } as unknown as ClusterMap;
+      return { shards, coordinator, nodes: new Map([[OTHER, { addresses }]]) } as unknown as ClusterMap;
     },
   };
   const replicas = { get: () => replicaHere() } as unknown as ReadonlyMap<GroupId, Replica>;
@@ -346,4 +348,13 @@ test("writes wait for the outcome of locally proposed writes; redirected clients
   replica!.hasWritesInDoubt = false;
   router.drain(GROUP);
   expect(forwarded).toEqual(["w1"]);
+});
+
+test("a request for the coordinator is forwarded even if its client follows redirections or accepts stale reads", () => {
+  coordinator = GROUP;
+  replica!.leads = false;
+  remote = OTHER;
+  route({ ...client("redirected"), redirect: true });
+  route({ ...client("stale", GET), stale: true });
+  expect([forwarded, done, replica!.given]).toEqual([["redirected", "stale"], [], []]);
 });

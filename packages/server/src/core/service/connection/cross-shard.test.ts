@@ -122,6 +122,40 @@ describe("transactions", () => {
   });
 });
 
+describe("commands on all shards", () => {
+  const SHA_OF_RETURN_1 = "e0e1f9fabfc9d4800c877a703b823ac0578ff8db";
+
+  test("make their transaction go to the coordinator, also with one shard", () => {
+    const { node, client } = world({ coordinator: true });
+    expect(exec(client, "SET a 1", "SELECT 1", "DBSIZE", "SELECT 0", "KEYS *")).toEqual(["OK", "OK", 0, "OK", ["a"]]);
+    client.pipeline(["MULTI"], ["SCRIPT", "LOAD", "return 1"], ["SCRIPT", "EXISTS", SHA_OF_RETURN_1], ["EXEC"]);
+    expect(client.take().at(-1)).toEqual([SHA_OF_RETURN_1, [1]]);
+    expect(coordinated(node)).toEqual(["exec", "exec"]);
+  });
+
+  test("with invalid arguments fail at EXEC, and do not involve the coordinator", () => {
+    const { node, client } = world(cluster);
+    expect(exec(client, "FLUSHDB later", "SCRIPT FLUSH later", "SWAPDB x 1", "SET a 1")).toEqual([
+      "-ERR syntax error",
+      "-ERR SCRIPT FLUSH only support SYNC|ASYNC option",
+      "-ERR invalid first DB index",
+      "OK",
+    ]);
+    expect(coordinated(node)).toEqual([]);
+  });
+
+  test("cannot be queued on the cluster port, where FLUSHDB stays with the node's shards", () => {
+    const { node, client, another } = world(cluster);
+    const redirected = another(true);
+    expect(exec(redirected, "DBSIZE")).toMatch(/^-EXECABORT/);
+    expect(redirected.ask("FLUSHDB")).toBe("OK");
+    expect(coordinated(node)).toEqual([]);
+    client.ask("SELECT", "3");
+    client.ask("FLUSHDB");
+    expect([coordinated(node), databaseOf(lastCoordinated(node).slot)]).toEqual([["flushdb"], 3]);
+  });
+});
+
 describe("SHERD.OPTION", () => {
   test("atomic-multi-key-commands overrides the cluster's setting until RESET", () => {
     const { node, client } = world(cluster);

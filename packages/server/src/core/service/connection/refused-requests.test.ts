@@ -172,10 +172,11 @@ describe("whatever is refused, retried or postponed", () => {
   test("a pipeline gets the replies that it would get from a single server", () => {
     const { node: shards } = world(cluster);
     expect(new Set(KEYS.map((name) => shards.shardOf(slotOfKey(latin1Bytes(name))))).size).toBe(3);
+    const { node: reference, client: single } = world();
     const pipelines = fc.array(command, { minLength: 2, maxLength: 16, size: "max" });
     fc.assert(
       fc.property(pipelines, fc.array(fc.nat(), { maxLength: 80, size: "max" }), (commands, choices) => {
-        const single = world().client;
+        reference.rows.clear();
         const { node, connections, client } = world(cluster);
         const broken = new Set<string>();
         client.pipeline(...commands);
