@@ -3,7 +3,7 @@ import { describe, expect, test } from "vitest";
 import { latin1, latin1Bytes } from "../../base/index.ts";
 import { INDETERMINATE, NEEDS_COORDINATOR, slotOfKey } from "../../execution/commands/index.ts";
 import type { Request } from "../../node/index.ts";
-import { DIRECT_RUNS_MAX } from "../dispatch/script-routes.ts";
+import { DIRECT_RUNS_MAX, LOCAL_RUNS_MIN } from "../dispatch/script-routes.ts";
 import type { FakeNode } from "./testing/fake-node.ts";
 import { world } from "./testing/world.ts";
 
@@ -76,12 +76,38 @@ test("a script holds back the commands for other shards, unless there is only on
   expect(sent({ coordinator: false })).toEqual(["eval", "set", "set"]);
 });
 
-test("a script that was overtaken before the cluster had a coordinator is not run out of order", () => {
-  const { node, client } = world({ ...cluster, coordinator: false });
-  client.pipeline(["EVAL", APPEND_TO, "1", "a", "b", "1"], ["SET", "b", "2"], ["GET", "b"]);
+test("a script that has long stayed in its shard holds back nothing, until it is refused or pipelines are ordered", () => {
+  const { node, client } = world(cluster);
+  const runs = (count: number): void => {
+    client.pipeline(...Array.from({ length: count }, () => ["EVAL", APPEND_TO, "1", "a", "a", "x"]));
+    answerAll(node);
+  };
+  const startedAtOnce = (isRefused = false): number => {
+    client.pipeline(["EVAL", APPEND_TO, "1", "a", "a", "x"], ["SET", "b", "2"]);
+    const started = node.waiting.length;
+    if (isRefused) refuse(node);
+    answerAll(node);
+    expect(client.take().slice(-2)).toEqual([expect.any(Number), "OK"]);
+    return started;
+  };
+  runs(LOCAL_RUNS_MIN - 1);
+  expect([startedAtOnce(), startedAtOnce(), startedAtOnce(true), startedAtOnce()]).toEqual([1, 2, 2, 1]);
+  runs(LOCAL_RUNS_MIN);
+  expect(startedAtOnce()).toBe(2);
+  client.send("SHERD.OPTION", "ordered-pipelines", "yes");
+  expect(startedAtOnce()).toBe(1);
+});
+
+test("the reads after a refused read-only script are repeated, so that none sees an older state than the script", () => {
+  const { node, client, another } = world(cluster);
+  const writer = another();
+  client.pipeline(["EVAL_RO", READ_FROM, "1", "a", "a"], ["GET", "a"]);
+  node.answer(1);
+  writer.send("SET", "a", "new");
+  node.answer(1);
   refuse(node);
   answerAll(node);
-  expect(client.take()).toEqual([expect.stringMatching(/^-TRYAGAIN /), "OK", "2"]);
+  expect(client.take()).toEqual(["new", "new"]);
 });
 
 test("the refused writes of a client that has disconnected still execute", () => {

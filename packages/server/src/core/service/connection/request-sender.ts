@@ -1,4 +1,5 @@
 import type { ScheduledWork } from "../../execution/admission/index.ts";
+import type { Reply } from "../../execution/commands/index.ts";
 import { NO_CHAIN } from "../../execution/state-machine/index.ts";
 import type { NodeApi } from "../../node/index.ts";
 import { clusterSettingsOf } from "../../replication/cluster/index.ts";
@@ -44,7 +45,7 @@ export class RequestSender {
     if (request.write && !this.#dispatcher.admitWrite(request, client)) return false;
     // A client that numbers its writes sends those of many callers on one connection, and keeps their order itself.
     if (request.script !== NO_SCRIPT && request.origin === undefined) {
-      request.isExclusive = this.#dispatcher.mayScriptsLeaveShard;
+      request.isExclusive = this.#dispatcher.mayLeaveShard(request.script);
     }
     // The coordinator could not take over an operation without a handler, such as opening a session.
     if (request.write && request.group !== COORDINATOR && request.spec.run !== undefined) {
@@ -100,7 +101,7 @@ export class RequestSender {
 
   onCompleted(request: InFlightRequest): void {
     if (request.script !== NO_SCRIPT && request.group !== COORDINATOR)
-      this.#dispatcher.scripts.ranOnShard(request.script);
+      this.#dispatcher.scripts.ranOnShard(request.script, request.reply as Reply);
     this.#order.completed(request);
     this.#dispatcher.release(request);
   }

@@ -7,6 +7,7 @@ import {
   isWrite,
   keysOf,
   type NodeHandlers,
+  needsCoordinator,
   type Reply,
   type ShardOf,
   slotOfKey,
@@ -148,10 +149,10 @@ export class Dispatcher {
     return typeof slot === "number" && database !== 0 ? inDatabase(database, slot) : slot;
   }
 
-  /** Whether a script that is sent to one shard may end up using the keys of others. */
-  get mayScriptsLeaveShard(): boolean {
+  /** Whether a script that is sent to one shard has to be expected to use the keys of others. */
+  mayLeaveShard(script: number): boolean {
     const { map } = this.#node;
-    return map.shards.length > 1 && coordinatorOf(map) !== undefined;
+    return map.shards.length > 1 && coordinatorOf(map) !== undefined && !this.scripts.isLocal(script);
   }
 
   /** Returns the shards that the coordinator may use for a request, without its own. */
@@ -192,9 +193,9 @@ export class Dispatcher {
     const node = this.#node;
     if (isCoordinated || this.scripts.skipsShard(script)) return node.coordinate(request);
     if (script === NO_SCRIPT) return executeOrCoordinate(node, request);
-    executeOrCoordinate(node, request, (isRefused) => {
-      if (isRefused) this.scripts.refused(script);
-      else this.scripts.ranOnShard(script);
+    executeOrCoordinate(node, request, (reply) => {
+      if (needsCoordinator(reply)) this.scripts.refused(script);
+      else this.scripts.ranOnShard(script, reply);
     });
   }
 

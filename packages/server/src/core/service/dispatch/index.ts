@@ -13,4 +13,4 @@
  */
 export { type ShardCommand, withAclRules } from "./acl-rules.ts";
 export { Coordinated, type CostedRequest, Dispatcher, type RoutedRequest, USE_HANDLER } from "./dispatcher.ts";
-export { NO_SCRIPT, scriptIdOf } from "./script-routes.ts";
+export { combinedScriptId, NO_SCRIPT, scriptIdOf } from "./script-routes.ts";

@@ -1,9 +1,11 @@
-import type { CommandSpec } from "../../execution/commands/index.ts";
+import type { CommandSpec, Reply } from "../../execution/commands/index.ts";
 
 /** The number of scripts that a node remembers. Applications have a few dozen. */
-export const SCRIPT_ROUTES_MAX = 4_096;
+const SCRIPT_ROUTES_MAX = 4_096;
 /** The longest series of runs that go straight to the coordinator before the shard is tried again. */
 export const DIRECT_RUNS_MAX = 256;
+/** A script is expected to stay in its shard after it has done so this many times in a row. */
+export const LOCAL_RUNS_MIN = 100;
 /** Of a longer script, only this many evenly spaced bytes are hashed. */
 const HASHED_BYTES_MAX = 256;
 /** The id of a command that is not a script. */
@@ -22,17 +24,25 @@ export function scriptIdOf(spec: CommandSpec, args: readonly Uint8Array[]): numb
   return hash >>> 2 || 1;
 }
 
+/** The id of a transaction's scripts together, once `next` has been added to those with the id `earlier`. */
+export const combinedScriptId = (earlier: number, next: number): number =>
+  earlier === NO_SCRIPT ? next : (Math.imul(earlier, 0x0100_0193) ^ next) >>> 2 || 1;
+
 interface Route {
   /** How many runs skip the shard after the next refusal. */
   backoff: number;
   /** How many more runs skip the shard now. */
   directRuns: number;
+  /** How many runs in a row have stayed in their shard, up to LOCAL_RUNS_MIN. */
+  localRuns: number;
 }
 
 /**
- * Remembers the scripts that shards have refused, because each refusal costs a commit. This is exponential backoff: the
- * more often in a row a script is refused, the more of its runs go straight to the coordinator. One run that a shard
- * accepts ends that. A single refusal changes nothing, because it may be due to a lock or a rare branch.
+ * Predicts from its last runs whether a script will stay in the shard of its declared keys.
+ *
+ * Each refusal costs a commit, so refused scripts back off exponentially: the more often in a row a script is refused,
+ * the more of its runs go straight to the coordinator. One run that a shard accepts ends that. A single refusal skips
+ * nothing, because it may be due to a lock or a rare branch.
  */
 export class ScriptRoutes {
   /** Oldest first. */
@@ -46,18 +56,34 @@ export class ScriptRoutes {
     return true;
   }
 
-  refused(script: number): void {
-    const route = this.#routes.get(script);
-    if (route === undefined) {
-      if (this.#routes.size >= SCRIPT_ROUTES_MAX) this.#routes.delete(this.#routes.keys().next().value as number);
-      this.#routes.set(script, { backoff: 4, directRuns: 0 });
-    } else if (route.directRuns === 0) {
-      route.directRuns = route.backoff;
-      route.backoff = Math.min(route.backoff * 4, DIRECT_RUNS_MAX);
-    }
+  /** Whether the script counts as a plain command of its shard, because its last runs have all stayed there. */
+  isLocal(script: number): boolean {
+    return this.#routes.get(script)?.localRuns === LOCAL_RUNS_MIN;
   }
 
-  ranOnShard(script: number): void {
-    this.#routes.delete(script);
+  refused(script: number): void {
+    const route = this.#routeOf(script);
+    route.localRuns = 0;
+    if (route.directRuns > 0) return;
+    route.directRuns = route.backoff;
+    route.backoff = Math.min(Math.max(route.backoff, 1) * 4, DIRECT_RUNS_MAX);
+  }
+
+  /** Records a run that its shard has completed. An error does not count, because the script may not have run. */
+  ranOnShard(script: number, reply: Reply): void {
+    if (reply.type === "error") return;
+    const route = this.#routeOf(script);
+    route.backoff = 0;
+    route.directRuns = 0;
+    route.localRuns = Math.min(route.localRuns + 1, LOCAL_RUNS_MIN);
+  }
+
+  #routeOf(script: number): Route {
+    let route = this.#routes.get(script);
+    if (route !== undefined) return route;
+    if (this.#routes.size >= SCRIPT_ROUTES_MAX) this.#routes.delete(this.#routes.keys().next().value as number);
+    route = { backoff: 0, directRuns: 0, localRuns: 0 };
+    this.#routes.set(script, route);
+    return route;
   }
 }

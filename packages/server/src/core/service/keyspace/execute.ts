@@ -10,10 +10,10 @@ import type { NodeApi, Request } from "../../node/index.ts";
 export function executeOrCoordinate(
   node: Pick<NodeApi, "execute" | "coordinate">,
   request: Request,
-  onShardReply?: (isRefused: boolean) => void,
+  onShardReply?: (reply: Reply) => void,
 ): void {
   const complete = (reply: Reply): void => {
-    onShardReply?.(needsCoordinator(reply));
+    onShardReply?.(reply);
     if (needsCoordinator(reply) && request.spec.run !== undefined) node.coordinate(request);
     else request.complete(reply);
   };

@@ -52,7 +52,7 @@ export class InFlightRequest extends ReplyEntry implements CostedRequest, TimedR
   readonly write: boolean;
   /** See `Request.chain`. */
   chain: number = NO_CHAIN;
-  /** The result of `scriptIdOf` for a script, or for the first script of a transaction. */
+  /** The result of `scriptIdOf` for a script, or of `combinedScriptId` for the scripts of a transaction. */
   script: number = NO_SCRIPT;
   /** While this request is in flight, the connection sends nothing to another shard: see `ShardOrder`. */
   isExclusive = false;

@@ -1,7 +1,6 @@
 import { type GroupId, mark } from "../../../base/index.ts";
 import { errorReply, NIL } from "../../../execution/commands/index.ts";
 import { NO_CHAIN } from "../../../execution/state-machine/index.ts";
-import { NO_SCRIPT } from "../../dispatch/index.ts";
 import { InFlightRequest, type ReplyEntry } from "./in-flight-request.ts";
 import type { ReplyQueue } from "./reply-queue.ts";
 import type { ShardOrder } from "./shard-order.ts";
@@ -92,26 +91,19 @@ const isRunning = ({ reply, isRefused, droppedBytes }: InFlightRequest): boolean
   reply === undefined && !isRefused && droppedBytes === undefined;
 
 /**
- * Returns the refused requests that can no longer run in order, because a later one may have taken effect. A shard can
- * forget a broken chain, and the outcome of a write can be unknown. A script that was sent before the cluster had a
- * coordinator has not held back the commands for other shards.
+ * Returns the refused writes that can no longer run in order, because a later write to their shard may have taken
+ * effect. A shard can forget a broken chain, and the outcome of a write can be unknown.
  *
  * A client that numbers its writes gets no promise of order, so these are never failed.
  */
 function overtakenAmong(requests: readonly InFlightRequest[]): Set<InFlightRequest> {
   const overtaken = new Set<InFlightRequest>();
-  const used = new Set<GroupId>();
   const written = new Set<GroupId>();
   for (let at = requests.length - 1; at >= 0; at -= 1) {
     const request = requests[at] as InFlightRequest;
-    const { group } = request;
-    if (request.reply !== undefined) {
-      used.add(group);
-      if (request.chain !== NO_CHAIN) written.add(group);
-    } else if (request.isRefused && request.origin === undefined) {
-      const hasLeftShard = request.script !== NO_SCRIPT && used.size > (used.has(group) ? 1 : 0);
-      if (written.has(group) || hasLeftShard) overtaken.add(request);
-    }
+    const { group, reply, chain, isRefused, origin } = request;
+    if (reply !== undefined && chain !== NO_CHAIN) written.add(group);
+    if (isRefused && origin === undefined && written.has(group)) overtaken.add(request);
   }
   return overtaken;
 }

@@ -21,7 +21,7 @@ import {
   transactions,
 } from "../../../execution/commands/index.ts";
 import type { InputBudget } from "../../../execution/resp/index.ts";
-import { NO_SCRIPT } from "../../dispatch/index.ts";
+import { combinedScriptId, NO_SCRIPT } from "../../dispatch/index.ts";
 import { LocalCommandBudget, type Queued } from "./queued.ts";
 
 /** The memory that a queued argument of a local command takes in addition to its bytes. */
@@ -75,8 +75,9 @@ export class Multi {
   crossSlotError: Reply | undefined;
   /** A queued command needs the coordinator by itself. */
   needsCoordinator = false;
-  /** The result of `scriptIdOf` for the first queued script. */
+  /** The result of `combinedScriptId` for the queued scripts. */
   script: number = NO_SCRIPT;
+  #lastScript: number = NO_SCRIPT;
   /** Each command must name its database, because that of `location` may be another one. */
   namesDatabases = false;
   /** The size and the keys of the queued commands, which the limits refer to. */
@@ -133,6 +134,13 @@ export class Multi {
     this.costs.add(spec, args);
     this.addLocation(location);
     return undefined;
+  }
+
+  /** Records a queued script. Repeating a script changes nothing, so that bulk operations of any size share one id. */
+  addScript(script: number): void {
+    if (script === NO_SCRIPT || script === this.#lastScript) return;
+    this.#lastScript = script;
+    this.script = combinedScriptId(this.script, script);
   }
 
   /** Queues a local command, or returns an error. */

@@ -17,7 +17,7 @@ import {
   wrongArity,
 } from "../../../execution/commands/index.ts";
 import { movedTo } from "../../../node/index.ts";
-import { Coordinated, NO_SCRIPT, type ShardCommand, scriptIdOf, withAclRules } from "../../dispatch/index.ts";
+import { Coordinated, type ShardCommand, scriptIdOf, withAclRules } from "../../dispatch/index.ts";
 import type { LocalCommands } from "../handlers/index.ts";
 import {
   discardedBecauseOf,
@@ -221,7 +221,7 @@ export class Transactions implements HeldTransaction {
     const moved = redirect && !(stale && !isWrite(spec)) ? movedTo(node, slot, group) : undefined;
     if (moved !== undefined) return moved;
     if (route instanceof Coordinated) multi.needsCoordinator = true;
-    if (multi.script === NO_SCRIPT) multi.script = scriptIdOf(spec, args);
+    multi.addScript(scriptIdOf(spec, args));
     const script = withAclRules(user, spec, args);
     const keys = keysOf(spec, args);
     return multi.add(script?.spec ?? spec, script?.args ?? args, { key: keys[0], slot }, keys.length);
