@@ -42,6 +42,12 @@ export class BatchRows implements CommandKeyspace {
   readonly #deps: Dependencies;
   /** The key that has each stored value, by `valueName`. Pages are cached and fetched under their key's version. */
   readonly #owners: Map<string, CachedKey> = new Map();
+  /** The reverse of `#owners`. A fetch may replace a key's row before its use is forgotten. */
+  readonly #ownedValues: Map<CachedKey, string> = new Map();
+  /** The used keys whose cached row names a value that another used key owns. They count as not in memory. */
+  readonly #rivals: Set<CachedKey> = new Set();
+  /** The pairs of rows that shards have been asked about for that reason. */
+  readonly #checkedPairs: Set<string> = new Set();
 
   constructor(deps: Dependencies) {
     this.#deps = deps;
@@ -54,6 +60,10 @@ export class BatchRows implements CommandKeyspace {
       entry.firstUser = -1;
       entry.needsValue = false;
       entry.wantedPages = undefined;
+      this.#rivals.delete(entry);
+      const name = this.#ownedValues.get(entry);
+      this.#ownedValues.delete(entry);
+      if (name !== undefined) this.#owners.delete(name);
     }
   }
 
@@ -72,14 +82,33 @@ export class BatchRows implements CommandKeyspace {
     if (shards.isDown(entry.group)) running.downShard = entry.group;
     entry.needsValue ||= needsValue;
     const isUnknown = (entry.isGuess && !running.mayGuess) || (needsValue && !entry.hasValue);
-    return isUnknown ? this.#miss() : entry.row;
+    return isUnknown || this.#rivals.has(entry) ? this.#miss() : entry.row;
   }
 
   #use(entry: CachedKey): void {
     entry.firstUser = this.#deps.running.index;
     this.used.push(entry);
     const valueId = valueIdOf(entry.row);
-    if (valueId !== 0) this.#owners.set(valueName(entry.slot, valueId), entry);
+    if (valueId !== 0) this.#claimValue(entry, valueName(entry.slot, valueId));
+  }
+
+  /**
+   * After a RENAME on the shard, the cached rows of two keys can name one value. The row of one must not be used with the
+   * pages of the other, so both are fetched again first. If they stay as they are, format level 2 has given them one id.
+   */
+  #claimValue(entry: CachedKey, name: string): void {
+    const owner = this.#owners.get(name);
+    if (owner === undefined) {
+      this.#owners.set(name, entry);
+      this.#ownedValues.set(entry, name);
+      return;
+    }
+    const pair = `${name} ${owner.version} ${entry.version}`;
+    if (this.#checkedPairs.has(pair)) return;
+    this.#checkedPairs.add(pair);
+    this.#rivals.add(entry);
+    owner.confirmedIn = -1;
+    entry.confirmedIn = -1;
   }
 
   #miss(): undefined {

@@ -204,3 +204,23 @@ test("a request that reads more than a batch may hold fails alone", () => {
   cluster.settle();
   expect(results.map(({ reply }) => reply?.slice(0, 200))).toEqual([expect.stringContaining("may read 0 bytes"), "48"]);
 });
+
+test("a key whose cached row is outdated does not take over the pages of the value that it used to have", () => {
+  const cluster = new TestCluster(5);
+  const elements = (name: string): string[] => Array.from({ length: 40 }, (_, at) => `${name}${at}`.padEnd(500, "."));
+  cluster.direct(["rpush", "{a}1", ...elements("old")]);
+  cluster.run("llen {a}1");
+  cluster.direct("rename {a}1 {a}2");
+  cluster.direct(["rpush", "{a}1", ...elements("new")]);
+  cluster.run("llen {a}2");
+  // The cache now says that both keys have the old value.
+  start(cluster, "llen {a}2");
+  const result = start(cluster, {
+    exec: [
+      ["llen", "{a}1"],
+      ["lindex", "{a}2", "20"],
+    ],
+  });
+  cluster.settle();
+  expect(result.reply).toContain("old20");
+});
