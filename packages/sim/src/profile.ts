@@ -50,6 +50,9 @@ const TARGETED_EVERY_MS = [500, 3_000] as const;
 /** Enough time for a membership change, for a node to fall behind the truncated log, and for that node to return. */
 const COMPACTING_MS = 18_000;
 
+/** The prepare of a cross-shard batch may exceed the simulator's small WAL frames, so it must travel in parts. */
+const FITS_FRAMES: LargeRequestLimits = { wholeBytesMax: 16 * KIB, partBytes: 4 * KIB, extraMs: 1_000 };
+
 /** Draws the parameters of a run. `name` is a key of `PROFILES`. */
 export function drawProfile(random: Random, name = "default"): Profile {
   const kind = PROFILES[name];
@@ -95,7 +98,10 @@ export function drawProfile(random: Random, name = "default"): Profile {
     longValueProbability: compacting ? 0.7 : random.pick([0.05, 0.4]),
   };
   const drawn = keepOutside(random.stream("kept"), kind.tight === true ? tighten(random, profile) : profile);
-  return { ...drawn, sizes: { ...drawn.sizes, replies: drawReplyLimits(random.stream("large replies")) } };
+  return {
+    ...drawn,
+    sizes: { largeRequests: FITS_FRAMES, ...drawn.sizes, replies: drawReplyLimits(random.stream("large replies")) },
+  };
 }
 
 /** In half of the runs, a reply with a long value is large, and is sent and stored in pieces. */

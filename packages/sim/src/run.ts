@@ -86,6 +86,8 @@ const MEMBERS_MS = 60_000;
 /** The number of spare hosts that may join the cluster. */
 const SPARES = 3;
 const POLL_MS = 50;
+/** The share of the steps that the workloads over several shards must get, if the run has them. */
+const TRANSACTION_STEPS_MIN = 0.15;
 /** Keys that have no recorded history. */
 const OTHER_KEYS: ReadonlySet<string> = new Set([...FUZZED_KEYS, ...ATOMIC_KEYS, STREAM_KEY]);
 
@@ -225,8 +227,7 @@ class Run {
     this.#faults.start();
     this.#upgrade?.start();
     this.#members?.start();
-    const { steps } = this.#options;
-    world.run(FAULTS_MS_MAX, () => this.#recorder.operations >= steps && world.nowMs >= this.#profile.faultsMsMin);
+    world.run(FAULTS_MS_MAX, () => this.#hasDoneEnough);
     this.#upgrade?.end();
     this.#members?.end();
     this.#faults.stop();
@@ -252,6 +253,13 @@ class Run {
     this.#checkHistories();
     // Engine images are checked at a crash, so this also checks the nodes that have never crashed.
     for (const host of this.#hosts) host.process?.crash("power");
+  }
+
+  get #hasDoneEnough(): boolean {
+    const { steps } = this.#options;
+    if (this.#recorder.operations < steps || this.#world.nowMs < this.#profile.faultsMsMin) return false;
+    // The other clients could use up all steps before a new cluster has created its coordinator.
+    return this.#upgrade !== undefined || (this.#transactions?.completed ?? steps) >= steps * TRANSACTION_STEPS_MIN;
   }
 
   /** Cuts the power of all hosts, so that every node must recover the current membership from its own disk. */

@@ -1,6 +1,6 @@
 import type { Reply } from "sherd/core/execution/commands";
 import type { SimHost } from "../node/index.ts";
-import { Violation, type World } from "../world/index.ts";
+import { type Random, Violation, type World } from "../world/index.ts";
 import { Caller } from "./caller.ts";
 import { CommandGenerator, type Vocabulary } from "./command-generator.ts";
 import type { Recorder } from "./recorder.ts";
@@ -13,6 +13,7 @@ const RUN_PROBABILITY = 0.1;
 const RUNS = ["eval", "evalsha"] as const;
 const DATABASE_PROBABILITY = 0.25;
 const SWAP_PROBABILITY = 0.08;
+const KEYSPACE_PROBABILITY = 0.2;
 /** The expected error codes. Those of the first line mean that the command does not fit the data. */
 const ERRORS = new Set([
   ..."ERR WRONGTYPE NOGROUP BUSYGROUP NOSCRIPT CROSSSLOT EXECABORT".split(" "),
@@ -25,10 +26,12 @@ const ERRORS = new Set([
  */
 export class Fuzzer extends Caller {
   readonly #vocabulary: Vocabulary;
+  readonly #keyspaceRandom: Random;
 
   constructor(name: string, world: World, hosts: readonly SimHost[], recorder: Recorder, vocabulary: Vocabulary) {
     super("improviser", name, [1, 60], world, hosts, recorder);
     this.#vocabulary = vocabulary;
+    this.#keyspaceRandom = this.random.stream("keyspace");
   }
 
   /** Draws a pipeline. Some pipelines use a database that other clients do not use, which may therefore be flushed. */
@@ -58,7 +61,22 @@ export class Fuzzer extends Caller {
       return [...commands, this.random.chance(0.2) ? ["script", "flush"] : ["script", "load", draw.script()]];
     }
     if (!this.random.chance(TRANSACTION_PROBABILITY)) return commands;
-    return [["watch", draw.key()], ["multi"], ...commands, ["exec"]];
+    return [["watch", draw.key()], ["multi"], ...commands, ...this.#chooseForKeyspace(), ["exec"]];
+  }
+
+  /** Draws commands for a transaction that make the coordinator lock all shards. */
+  #chooseForKeyspace(): (readonly [string, ...string[]])[] {
+    const random = this.#keyspaceRandom;
+    if (!random.chance(KEYSPACE_PROBABILITY)) return [];
+    const draw = new CommandGenerator(random, this.#vocabulary);
+    const command = random.pick<[string, ...string[]]>([
+      ["keys", "{any:0}*"],
+      ["dbsize"],
+      ["randomkey"],
+      ["script", "load", draw.script()],
+      ["swapdb", draw.database(), draw.database()],
+    ]);
+    return [command, draw.command(random.pick(this.#vocabulary.commands)) as [string, ...string[]]];
   }
 
   protected judge(reply: Reply): void {

@@ -30,6 +30,8 @@ export interface TransactionOptions {
 
 /** Runs the workloads of `transactions/` on simulated connections, from the moment at which there is a coordinator. */
 export class TransactionClients {
+  /** The pieces of work that the clients have ended. */
+  completed = 0;
   readonly #world: World;
   readonly #options: TransactionOptions;
   readonly #workloads: TransactionWorkloads;
@@ -65,6 +67,9 @@ export class TransactionClients {
     this.#world.after(runner.random.between(0, this.#thinkMs), () => {
       if (this.#isStopped) return;
       runner.run(() => {
+        this.completed += 1;
+        // Checking now and then ends a failing run near its violation.
+        if (Number.isInteger(Math.sqrt(this.completed / 8))) this.check();
         this.#options.recorder.addUnjudged(1);
         this.#repeat(runner);
       });
