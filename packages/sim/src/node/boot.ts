@@ -201,6 +201,8 @@ export class Boot {
         shardLimits: {
           sessions: sizes.sessions,
           clientSessions: sizes.clientSessions,
+          // A shard then forgets a chain whose writes are still in flight.
+          brokenChainsMax: sizes.command === undefined ? undefined : 1,
           command: sizes.command,
           paging: sizes.paging,
           replies: sizes.replies,

@@ -67,7 +67,7 @@ function featuresOf(state: CommandState, limits: ShardLimits): Features {
   const scripts: ShardFeature = { operations: {}, save: ({ put, remove }) => texts.writeChanges(put, remove) };
   const all = [
     sessions,
-    new ChainFeature(state),
+    new ChainFeature(state, limits.brokenChainsMax),
     formatLevelFeature(state, state.level),
     databaseFeature(state),
     expiryFeature(state),

@@ -19,6 +19,7 @@ export interface ShardLimits {
   /** These decide how entries are applied, so they must be the same on all replicas for ever. */
   readonly sessions?: SessionLimits | undefined;
   readonly clientSessions?: ClientSessionLimits | undefined;
+  readonly brokenChainsMax?: number | undefined;
   readonly command?: CommandLimits | undefined;
   readonly paging?: Paging | undefined;
   /** These also decide how entries are applied. */
