@@ -25,6 +25,8 @@ const BORROW = `if not redis.call('get', KEYS[1]) then
   redis.call('decrby', ARGV[1], 3)
   redis.call('set', KEYS[1], 3)
 end`;
+/** WATCH misses a key that is created and deleted again, so a transfer checks that the accounts it has read still exist. */
+const SET_IF_EXISTING = "if redis.call('exists', unpack(KEYS)) == #KEYS then redis.call('mset', unpack(ARGV)) end";
 const READ_LISTED = `local balances = {}
 for at, key in ipairs(redis.call('keys', 'account:*')) do balances[at] = redis.call('get', key) end
 return balances`;
@@ -64,7 +66,12 @@ export class Bank {
     if (balances === undefined) return;
     const amount = 1 + random.below(9);
     const pairs = accounts.flatMap((key, at) => [key, String(Number(balances[at]) + (at === 0 ? -amount : amount))]);
-    yield* sendOne(this.#options, multi([["mset", ...pairs]]), { continues: true });
+    const existing = accounts.filter((_, at) => balances[at] !== null);
+    const write =
+      existing.length === 0
+        ? ["mset", ...pairs]
+        : ["eval", SET_IF_EXISTING, String(existing.length), ...existing, ...pairs];
+    yield* sendOne(this.#options, multi([write]), { continues: true });
   }
 
   /** Writes to all accounts and checks their total. It tries until it succeeds. */
