@@ -52,7 +52,7 @@ export const level3Bugs: readonly Bug[] = [
     what: "a connection starts its next command while a large write is still being logged in parts",
     make: () => ({ node: (node) => replaceMethods(node, { largeRequests: LARGE_REQUEST_LIMITS }) }),
     profile: "parts",
-    foundBySeed: 1n,
+    foundBySeed: 2n,
   },
   {
     name: "staged-parts-not-stored",
