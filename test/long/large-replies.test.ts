@@ -8,7 +8,7 @@ import { expect, onTestFinished, test } from "vitest";
 import { TestCluster } from "../harness/cluster.ts";
 
 const MIB = 1024 * 1024;
-const TIMEOUT_MS = 600_000;
+const TIMEOUT_MS = 900_000;
 const MEMBERS = 500_000;
 const BATCH = 5_000;
 

@@ -11,6 +11,7 @@ import {
   utf8,
   utf8Bytes,
 } from "../../base/index.ts";
+import { ReplyMemory } from "../../execution/admission/index.ts";
 import { type CommandSpec, defineInternalCommand, type Reply } from "../../execution/commands/index.ts";
 import { Opcode, Sessions } from "../../execution/state-machine/index.ts";
 import { ClockSkewMonitor } from "../leadership/clock-skew.ts";
@@ -19,6 +20,8 @@ import type { Forward } from "../messages/index.ts";
 import type { Request, Rerouted } from "../replica/index.ts";
 import { ForwardOut } from "./forward-out.ts";
 import { FORWARD_OVERTAKEN_MS, FORWARD_RETRY_MS } from "./limits.ts";
+import { ReplyReceiver } from "./reply-receiver.ts";
+import { WriteReplyFetcher } from "./write-reply-fetcher.ts";
 
 const GROUP = groupId(1);
 const LARGE = { ...LARGE_REQUEST_LIMITS, wholeBytesMax: 1_000 };
@@ -79,10 +82,14 @@ beforeEach(() => {
     numbers: { next: () => ++number },
     hints: { reachableLeader: () => leader, eligibility: new LeaderEligibility(new ClockSkewMonitor()) },
   };
+  // No reply in these tests is large, so the receiver never uses the links.
+  const receiver = new ReplyReceiver({ env: dependencies.env, links: undefined as never }, new ReplyMemory(), () => {});
   out = new ForwardOut(
     dependencies,
     (to, forward) => void sent.push({ to, forward }),
     (_group, items) => void requeued.push(...items),
+    receiver,
+    new WriteReplyFetcher(receiver, () => {}),
   );
 });
 

@@ -1,11 +1,13 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { bytesEqual, concatBytes } from "../../../base/index.ts";
+import { bytesEqual, concatBytes, REPLY_BYTES_MAX } from "../../../base/index.ts";
 import { ReplyWriter, type RespVersion } from "../../resp/index.ts";
 import { replyBytes } from "../replies.ts";
 import type { Reply } from "../types.ts";
 import { ReplyError } from "./collection.ts";
 import { packer } from "./packer.ts";
+
+const LIMIT = { replyBytesMax: REPLY_BYTES_MAX };
 
 function wireOf(reply: Reply, resp: RespVersion): Uint8Array {
   const writer = new ReplyWriter();
@@ -39,7 +41,7 @@ test("a packed reply has the same encoding as its items", () => {
   const items = fc.array(fc.option(bytes, { nil: undefined }), { maxLength: 12 });
   fc.assert(
     fc.property(items, fc.constantFrom("array", "set"), (values, type) => {
-      packer.begin();
+      packer.begin(LIMIT);
       for (const value of values) {
         if (value === undefined) packer.nil();
         else packer.bulk(value);
@@ -53,7 +55,7 @@ test("a packed reply has the same encoding as its items", () => {
 test("members with scores are pairs in RESP3", () => {
   fc.assert(
     fc.property(fc.array(fc.tuple(bytes, scores), { maxLength: 6 }), (pairs) => {
-      packer.begin();
+      packer.begin(LIMIT);
       for (const [member, score] of pairs) {
         packer.bulk(member);
         packer.score(score);
@@ -69,12 +71,12 @@ test("members with scores are pairs in RESP3", () => {
 });
 
 test("an oversized reply is rejected and does not affect the next one", () => {
-  packer.begin();
+  packer.begin(LIMIT);
   const value = new Uint8Array(1024 * 1024);
   expect(() => {
     for (let count = 0; count < 20; count += 1) packer.bulk(value);
   }).toThrow(ReplyError);
-  packer.begin();
+  packer.begin(LIMIT);
   packer.bulk(Uint8Array.of(7));
   const reply = packer.items("array", 1);
   expect(reply.type === "array" && reply.items).toEqual([{ type: "bulk", bytes: Uint8Array.of(7) }]);

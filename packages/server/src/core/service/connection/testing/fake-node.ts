@@ -16,6 +16,7 @@ import {
   latin1Bytes,
   type NodeId,
   nodeId,
+  REPLY_BYTES_LEVEL_3_MAX,
   REQUEST_LIMITS,
   type RequestLimits,
   replicaId,
@@ -177,6 +178,7 @@ export class FakeNode implements NodeApi {
       charge: () => true,
       latin1,
       workLeft: COMMAND_WORK_BYTES_MAX,
+      replyBytesMax: REPLY_BYTES_LEVEL_3_MAX,
       scripts: this.#scripts,
     };
   }
