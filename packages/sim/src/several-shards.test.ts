@@ -156,7 +156,8 @@ describe("reads of several shards", () => {
     expect(new Set(writer.replies)).toEqual(new Set(["OK"]));
     const seen = new Set(readers.flatMap(({ replies }) => replies));
     expect(seen).toEqual(new Set(["1", "2", '["1" (nil) (nil)]', '[(nil) "1" (nil)]', '[(nil) (nil) "1"]']));
-    expect(shared.world.coverage.of("atomic read: goes to the coordinator")).toBeGreaterThan(0);
+    const coordinated = shared.cluster.hosts.reduce((sum, { node }) => sum + node!.inspect().coordinator.requests, 0);
+    expect(coordinated, "reads that the coordinator has run").toBeGreaterThan(writer.replies.length);
   });
 });
 

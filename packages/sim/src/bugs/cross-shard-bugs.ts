@@ -42,21 +42,25 @@ const chainsDropped: Sabotage = {
     }),
 };
 
-/** Answers the second round of an atomic read with the reply of the first. Both rounds have the same arguments. */
-function confirmationsSkipped(): Sabotage {
+/**
+ * Answers the second round of an atomic read with the reply of the first. Both rounds have the same arguments. Every
+ * other part is delayed, as a slow link would delay it, so that more transactions fall between the parts.
+ */
+function confirmationsIgnored(): Sabotage {
   const observed = new WeakMap<readonly Uint8Array[], Reply>();
+  let parts = 0;
   return {
-    node: (node) =>
+    node: (node, { world, process }) =>
       replaceMethods(node, {
         execute(request) {
-          const first = request.spec === observing.confirm ? observed.get(request.args) : undefined;
-          if (first !== undefined) return request.complete(first);
-          if (request.spec !== observing.values) return node.execute(request);
+          const { spec, args } = request;
+          if (spec !== observing.values && spec !== observing.confirm) return node.execute(request);
           const complete = (reply: Reply): void => {
-            observed.set(request.args, reply);
-            request.complete(reply);
+            if (spec === observing.values) observed.set(args, reply);
+            request.complete(observed.get(args) ?? reply);
           };
-          node.execute({ ...request, complete });
+          parts += 1;
+          world.after(100 * (parts % 2), () => process.run(() => node.execute({ ...request, complete })));
         },
       }),
   };
@@ -190,8 +194,8 @@ export const crossShardBugs: readonly Bug[] = [
   },
   {
     name: "read-not-confirmed",
-    what: "an MGET over several shards skips its second round, so it mixes two states",
-    make: () => confirmationsSkipped(),
+    what: "an MGET over several shards ignores its second round, so it mixes two states",
+    make: () => confirmationsIgnored(),
     ...MIXED,
     foundBySeed: 1n,
   },
