@@ -124,6 +124,18 @@ afterEach(() => {
   new Client(shared, 0).ask("del a b c");
 });
 
+test("WAIT asks the coordinator's own replica for its progress, from any node", () => {
+  const client = new Client(shared, 0);
+  expect(client.ask("mset a 1 b 2", "wait 2 1000")).toBe("2");
+  for (let count = 0; count < 20; count += 1) client.ask("incr b");
+  for (const { node, process } of shared.cluster.hosts) {
+    let applied: number | undefined;
+    process?.run(() => node?.queryProgress(groupId(4), (progress) => (applied = progress?.applied)));
+    shared.waitUntil("the progress", () => applied !== undefined);
+    expect(applied).toBe(node?.replicaOf(groupId(4))?.applied);
+  }
+});
+
 describe("reads of several shards", () => {
   test("need neither the coordinator nor a second attempt while other keys change", () => {
     const [reader, writer] = [new Client(shared, 0), new Client(shared, 1)];

@@ -21,7 +21,7 @@ import type { Log } from "../storage/wal/index.ts";
 import type { NodeApi } from "./api.ts";
 import type { ChangeMembers } from "./member-changes.ts";
 import type { NodeOptions } from "./options.ts";
-import { decodeProgress, type ReplicationProgress } from "./replication-progress.ts";
+import { decodeProgress, progressQueryOf, type ReplicationProgress } from "./replication-progress.ts";
 import type { LatencySource } from "./status/collector.ts";
 import type { AtomicReadCounts, StatusModel } from "./status/model.ts";
 import { type NodeStatus, toNodeStatus } from "./status/node-status.ts";
@@ -123,8 +123,7 @@ export class Node implements NodeApi {
     if (shard === undefined) return complete(undefined);
     const request: Request = {
       spec: this.components.progressCommand,
-      args: [],
-      slot: (shard.slots[0]?.from ?? 0) as Slot,
+      ...progressQueryOf(shard),
       redirect: false,
       stale: false,
       complete: (reply) => complete(decodeProgress(reply)),

@@ -1,4 +1,4 @@
-import type { GroupId, Slot } from "../base/index.ts";
+import { ByteWriter, type GroupId, groupId, type Slot, u32At } from "../base/index.ts";
 import {
   type CommandSpec,
   defineInternalCommand,
@@ -8,7 +8,8 @@ import {
 } from "../execution/commands/index.ts";
 import { Opcode } from "../execution/state-machine/index.ts";
 import type { RaftCore } from "../raft/index.ts";
-import type { Replica } from "../replication/replica/index.ts";
+import type { ShardInfo } from "../replication/cluster/index.ts";
+import type { Replica, Request } from "../replication/replica/index.ts";
 
 /** The replication progress of a shard, as its leader sees it. */
 export interface ReplicationProgress {
@@ -38,11 +39,11 @@ export function createProgressCommand(deps: ProgressDependencies): CommandSpec {
     name: "replication.progress",
     opcode: Opcode.replicationProgress,
     level: 1,
-    arity: 1,
+    arity: -1,
     flags: ["readonly"],
     keys: { first: 0, last: 0, step: 0 },
-    run(_context, slot) {
-      const group = deps.shardOf(slot);
+    run(_context, slot, [named]) {
+      const group = named === undefined ? deps.shardOf(slot) : groupId(u32At(named, 0));
       const replica = group === undefined ? undefined : deps.replicaOf(group);
       if (group === undefined || replica === undefined) return NOT_RESIDENT;
       const all = deps.raft.progress(group);
@@ -54,6 +55,14 @@ export function createProgressCommand(deps: ProgressDependencies): CommandSpec {
       return { type: "array", items: [applied, own, ...others].map(integer) };
     },
   });
+}
+
+/** A query names its shard by a slot, as older releases expect. For a shard without slots, its argument is the group. */
+export function progressQueryOf({ group, slots: [range] }: ShardInfo): Pick<Request, "slot" | "args"> {
+  if (range !== undefined) return { slot: range.from as Slot, args: [] };
+  const out = new ByteWriter(4);
+  out.u32(group);
+  return { slot: 0 as Slot, args: [out.copy()] };
 }
 
 export function decodeProgress(reply: Reply): ReplicationProgress | undefined {

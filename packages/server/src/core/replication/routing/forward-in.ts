@@ -7,6 +7,7 @@ import {
   type RateLimitedLog,
   REQUEST_LIMITS,
   type Slot,
+  u32At,
   utf8Bytes,
 } from "../../base/index.ts";
 import type { Env } from "../../env/index.ts";
@@ -72,8 +73,10 @@ export function validateForward(
     if (opcode === MAP_VERSION.opcode && args.length === 0) return MAP_VERSION;
     return unknown(opcode);
   }
-  if (opcode === Opcode.replicationProgress)
-    return (args.length === 0 ? commandOf(opcode) : undefined) ?? unknown(opcode);
+  if (opcode === Opcode.replicationProgress) {
+    const isValid = args.length <= 1 && args.every((named) => named.length === 4 && u32At(named, 0) === group);
+    return (isValid ? commandOf(opcode) : undefined) ?? unknown(opcode);
+  }
   if (opcode === FETCH.opcode && args.length === 1) return FETCH;
   const operation = operationTraits(opcode);
   if (operation !== undefined) return operation.forwarded(args) ?? unknown(opcode);
