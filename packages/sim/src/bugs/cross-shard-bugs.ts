@@ -80,14 +80,14 @@ export const crossShardBugs: readonly Bug[] = [
       })),
     profile: "transactions",
     commandNames: ["multi", "rpush", "copy"],
-    foundBySeed: 1n,
+    foundBySeed: 3n,
   },
   {
     name: "batch-skips-client-session",
     what: "a prepare does not check clients' sessions, so a retry through the coordinator runs again",
     make: () => patched(ParticipantFeature, () => ({ answeredWrites: () => [] })),
     ...MIXED,
-    foundBySeed: 1n,
+    foundBySeed: 3n,
   },
   {
     name: "speculative-run-refuses",
@@ -100,7 +100,7 @@ export const crossShardBugs: readonly Bug[] = [
         },
       })),
     ...MIXED,
-    foundBySeed: 1n,
+    foundBySeed: 77n,
   },
   {
     name: "prepare-skips-validation",
@@ -112,14 +112,14 @@ export const crossShardBugs: readonly Bug[] = [
         },
       })),
     ...MIXED,
-    foundBySeed: 1n,
+    foundBySeed: 3n,
   },
   {
     name: "locks-in-memory",
     what: "locks and prepared changes are not stored, so a restart or a snapshot loses them",
     make: () => patched(ParticipantFeature, () => ({ save: () => undefined })),
     ...MIXED,
-    foundBySeed: 1n,
+    foundBySeed: 3n,
   },
   {
     name: "successor-aborts-commit",
@@ -131,7 +131,7 @@ export const crossShardBugs: readonly Bug[] = [
         },
       })),
     ...MIXED,
-    foundBySeed: 1n,
+    foundBySeed: 3n,
   },
   {
     name: "batch-skips-node-session",
@@ -149,7 +149,7 @@ export const crossShardBugs: readonly Bug[] = [
         },
       })),
     ...MIXED,
-    foundBySeed: 1n,
+    foundBySeed: 77n,
   },
   {
     name: "watch-misses-batch",
@@ -164,7 +164,7 @@ export const crossShardBugs: readonly Bug[] = [
         },
       })),
     ...MIXED,
-    foundBySeed: 1n,
+    foundBySeed: 3n,
   },
   {
     name: "finish-has-limit",
@@ -176,21 +176,21 @@ export const crossShardBugs: readonly Bug[] = [
         },
       })),
     ...MIXED,
-    foundBySeed: 1n,
+    foundBySeed: 3n,
   },
   {
     name: "refused-write-overtaken",
     what: "writes have no chain, so a pipelined write overtakes one that was referred to the coordinator",
     make: () => chainsDropped,
     ...MIXED,
-    foundBySeed: 1n,
+    foundBySeed: 3n,
   },
   {
     name: "prepare-keeps-log-time",
     what: "a prepare does not raise the shard's log time, so a key that the batch has seen expired comes back",
     make: () => patched(ParticipantFeature, () => ({ endEntry: () => undefined })),
     ...MIXED,
-    foundBySeed: 1n,
+    foundBySeed: 20n,
   },
   {
     name: "read-not-confirmed",
@@ -209,6 +209,6 @@ export const crossShardBugs: readonly Bug[] = [
         },
       })),
     ...MIXED,
-    foundBySeed: 1n,
+    foundBySeed: 3n,
   },
 ];

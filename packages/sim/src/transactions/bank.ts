@@ -20,10 +20,10 @@ const ACCOUNTS: readonly string[] = ["{a}1", "{a}2", "{b}", "{c}", "{d}"].map((n
 const CLOSE_ACCOUNT = `local amount = tonumber(redis.call('getdel', KEYS[1]) or 0)
 local to = ARGV[1 + amount % #ARGV]
 if redis.call('incrby', to, amount) == 0 then redis.call('del', to) end`;
-/** Touches its second account, which it does not declare, only if the first one does not exist. */
-const BORROW = `if not redis.call('get', KEYS[1]) then
-  redis.call('decrby', ARGV[1], 3)
-  redis.call('set', KEYS[1], 3)
+/** Touches its second account only if the first one does not exist. It declares neither, so they are not prefetched. */
+const BORROW = `if not redis.call('get', ARGV[1]) then
+  redis.call('decrby', ARGV[2], 3)
+  redis.call('set', ARGV[1], 3)
 end`;
 /** WATCH misses a key that is created and deleted again, so a transfer checks that the accounts it has read still exist. */
 const SET_IF_EXISTING = "if redis.call('exists', unpack(KEYS)) == #KEYS then redis.call('mset', unpack(ARGV)) end";
@@ -113,7 +113,7 @@ export class Bank {
         ["incrby", to, amount],
       ]);
     if (choice < 0.5) return [["eval", CLOSE_ACCOUNT, "1", from, ...ACCOUNTS]];
-    if (choice < 0.65) return [["eval", BORROW, "1", from, to]];
+    if (choice < 0.65) return [["eval", BORROW, "1", `${from}:unused`, from, to]];
     if (choice < 0.85) return [["eval", RENAME, "2", from, to]];
     if (choice < 0.91) return [["incrby", from, "0"]];
     // The remaining writes replace all balances. They are rare, because they would hide an earlier error.
