@@ -86,8 +86,9 @@ const MEMBERS_MS = 60_000;
 /** The number of spare hosts that may join the cluster. */
 const SPARES = 3;
 const POLL_MS = 50;
-/** The share of the steps that the workloads over several shards must get, if the run has them. */
+/** The share of the steps that the workloads over several shards must get, unless the run has lasted this long. */
 const TRANSACTION_STEPS_MIN = 0.15;
+const TRANSACTIONS_WAIT_MS = 10_000;
 /** Keys that have no recorded history. */
 const OTHER_KEYS: ReadonlySet<string> = new Set([...FUZZED_KEYS, ...ATOMIC_KEYS, STREAM_KEY]);
 
@@ -259,7 +260,8 @@ class Run {
     const { steps } = this.#options;
     if (this.#recorder.operations < steps || this.#world.nowMs < this.#profile.faultsMsMin) return false;
     // The other clients could use up all steps before a new cluster has created its coordinator.
-    return this.#upgrade !== undefined || (this.#transactions?.completed ?? steps) >= steps * TRANSACTION_STEPS_MIN;
+    const mayWait = this.#upgrade === undefined && this.#world.nowMs < TRANSACTIONS_WAIT_MS;
+    return !mayWait || (this.#transactions?.completed ?? steps) >= steps * TRANSACTION_STEPS_MIN;
   }
 
   /** Cuts the power of all hosts, so that every node must recover the current membership from its own disk. */
