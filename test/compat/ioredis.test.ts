@@ -144,6 +144,20 @@ test("ioredis: WATCH notices a change by another client", async () => {
   expect(await other.get("watched")).toBe("3");
 });
 
+test("ioredis: WATCH notices an absent key that has existed in between", async () => {
+  const client = plainClient();
+  const other = plainClient(1);
+  const keys = ["absent:1", "absent:2", "absent:3"];
+  await client.watch(...keys);
+  await other.set("absent:2", "1");
+  expect(await client.get("absent:2")).toBe("1");
+  await other.del("absent:2");
+  expect(await client.multi().set("absent:2", "2").exec()).toBeNull();
+  await client.watch(...keys);
+  await other.set("unwatched", "1");
+  expect(await client.multi().set("absent:2", "3").exec()).toEqual([[null, "OK"]]);
+});
+
 test("ioredis: scaleReads finds its way, also where every node leads something", async () => {
   const client = new Cluster(
     cluster().file.nodes.map(({ host, clusterPort }) => ({ host, port: clusterPort })),

@@ -469,7 +469,7 @@ class Run {
     this.#transactions?.check();
     for (const key of this.#recorder.keys) {
       if (this.#profile.calm) checkCalm(this.#recorder.of(key));
-      checkAborts(this.#recorder.of(key));
+      checkAborts(this.#recorder.of(key), !this.#profile.calm);
       checkStaleReads(key, this.#recorder.of(key), this.#recorder.staleReadsOf(key));
       const verdict = checkKey(this.#recorder.of(key));
       if (verdict.linearizable === undefined) this.#undecided += 1;

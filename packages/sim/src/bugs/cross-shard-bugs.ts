@@ -7,6 +7,7 @@ import {
   NO_CHAIN,
   ParticipantFeature,
   RowContext,
+  ShardKeyHistory,
 } from "sherd/core/execution/state-machine";
 import type { RowHead } from "sherd/core/storage/store";
 import { replaceMethods, type Sabotage } from "../node/index.ts";
@@ -81,6 +82,13 @@ export const crossShardBugs: readonly Bug[] = [
     profile: "transactions",
     commandNames: ["multi", "rpush", "copy"],
     foundBySeed: 3n,
+  },
+  {
+    name: "absent-key-unwatched",
+    what: "a leader does not notice that a watched key was created, so EXEC commits if the key has been deleted again",
+    make: () => patched(ShardKeyHistory, () => ({ stored: () => undefined })),
+    ...MIXED,
+    foundBySeed: 1n,
   },
   {
     name: "batch-skips-client-session",

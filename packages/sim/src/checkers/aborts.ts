@@ -3,11 +3,13 @@ import { describe, isRead, type Operation } from "./history.ts";
 
 /**
  * Checks that EXEC aborts only if a write to a watched key may have taken effect between WATCH and EXEC. Without this
- * check, a store that aborted every transaction would pass.
+ * check, a store that aborted every transaction would pass. A new leader cannot tell whether an absent key has existed
+ * in between, so with `leadersChange` such a key excuses an abort.
  */
-export function checkAborts(history: readonly Operation[]): void {
+export function checkAborts(history: readonly Operation[], leadersChange = false): void {
   for (const exec of history) {
     if (exec.kind !== "exec" || exec.outcome !== "done" || exec.result === 1) continue;
+    if (leadersChange && exec.watched.some(({ value }) => value === null)) continue;
     const changed = history.some(
       (other) =>
         other !== exec &&

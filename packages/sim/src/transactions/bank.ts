@@ -25,8 +25,6 @@ const BORROW = `if not redis.call('get', ARGV[1]) then
   redis.call('decrby', ARGV[2], 3)
   redis.call('set', ARGV[1], 3)
 end`;
-/** WATCH misses a key that is created and deleted again, so a transfer checks that the accounts it has read still exist. */
-const SET_IF_EXISTING = "if redis.call('exists', unpack(KEYS)) == #KEYS then redis.call('mset', unpack(ARGV)) end";
 const READ_LISTED = `local balances = {}
 for at, key in ipairs(redis.call('keys', 'account:*')) do balances[at] = redis.call('get', key) end
 return balances`;
@@ -66,12 +64,7 @@ export class Bank {
     if (balances === undefined) return;
     const amount = 1 + random.below(9);
     const pairs = accounts.flatMap((key, at) => [key, String(Number(balances[at]) + (at === 0 ? -amount : amount))]);
-    const existing = accounts.filter((_, at) => balances[at] !== null);
-    const write =
-      existing.length === 0
-        ? ["mset", ...pairs]
-        : ["eval", SET_IF_EXISTING, String(existing.length), ...existing, ...pairs];
-    yield* sendOne(this.#options, multi([write]), { continues: true });
+    yield* sendOne(this.#options, multi([["mset", ...pairs]]), { continues: true });
   }
 
   /** Writes to all accounts and checks their total. It tries until it succeeds. */

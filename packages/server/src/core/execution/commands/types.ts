@@ -293,6 +293,11 @@ export interface KeyHistory {
   readonly place: number;
   /** Returns a place after which no command has written or deleted the key. The caller must have looked the key up. */
   lastChangeOf(slot: Slot, key: Uint8Array): number;
+  /**
+   * Returns a place since which a key that does not exist now is known not to have existed. Later calls on this replica
+   * return the same place until the key is created, or its record is evicted.
+   */
+  absentSince(slot: Slot, key: Uint8Array): number;
   /** Keeps the command's look-ups so far out of the keyspace hits and misses. */
   forgetLookups(): void;
 }

@@ -31,23 +31,31 @@ function nextFieldExpiry(context: CommandContext, slot: Slot, key: Uint8Array): 
 }
 
 /**
- * Runs WATCH on the shard. The reply has the version of each key. From level 3 on, if a field of one of the keys is
- * going to expire, one more item follows: the earliest such time.
+ * Runs WATCH on the shard. The reply has the version of each key. From level 3 on, two more items follow if one of them
+ * is needed: the earliest time at which a field of the keys expires, or 0, and a place since which the absent keys have
+ * been absent, or 0 if that is unknown.
  */
 export function watch(context: CommandContext, slot: Slot, keys: readonly Uint8Array[]): Reply | typeof NOT_RESIDENT {
   const items: Reply[] = [];
   let isComplete = true;
   let untilMs = Number.POSITIVE_INFINITY;
+  let absentSince: number | undefined;
+  // The coordinator has no history, so it reports that it does not know.
+  const reportsAbsence = context.history !== undefined || context.databases !== undefined;
   for (const key of keys) {
     const row = context.head(slot, key);
     if (row === undefined) isComplete = false;
     else items.push(integer(versionOf(context, slot, row)));
-    if (row?.kind !== RowKind.hash || context.level < LEVEL_3) continue;
+    if (context.level < LEVEL_3) continue;
+    if (row === null && reportsAbsence)
+      absentSince = Math.max(absentSince ?? 0, context.history?.absentSince(slot, key) ?? 0);
+    if (row?.kind !== RowKind.hash) continue;
     const expiryMs = nextFieldExpiry(context, slot, key);
     if (expiryMs === undefined) isComplete = false;
     else if (expiryMs > 0) untilMs = Math.min(untilMs, expiryMs);
   }
-  if (Number.isFinite(untilMs)) items.push(integer(untilMs));
+  if (absentSince !== undefined) items.push(integer(Number.isFinite(untilMs) ? untilMs : 0), integer(absentSince));
+  else if (Number.isFinite(untilMs)) items.push(integer(untilMs));
   return isComplete ? { type: "array", items } : NOT_RESIDENT;
 }
 

@@ -79,6 +79,7 @@ export {
   TIME,
   USERS,
 } from "./internal-commands.ts";
+export { ShardKeyHistory } from "./key-history.ts";
 export {
   type BlockingKey,
   CURSOR_IDS_END,

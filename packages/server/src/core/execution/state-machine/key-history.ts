@@ -7,12 +7,17 @@ import type { Databases } from "./databases.ts";
 /** With this many buckets, a deletion rarely shares one with a key that is being read. They take 128 KiB. */
 const BUCKETS = 16_384;
 
-/** FNV-1a. A collision only makes a read try again, so the hash needs no seed. */
-function bucketOf(slot: Slot, key: Uint8Array): number {
+/** Absent keys are recorded in two generations, each large enough for all the keys that one client may watch. */
+const ABSENT_KEYS_PER_GENERATION = 250_000;
+
+/** FNV-1a, cut to a small integer. A collision only makes a client try again, so the hash needs no seed. */
+function hashOf(slot: Slot, key: Uint8Array): number {
   let hash = 0x811c_9dc5 ^ databaseOf(slot);
   for (const byte of key) hash = Math.imul(hash ^ byte, 0x0100_0193);
-  return (hash ^ (hash >>> 16)) & (BUCKETS - 1);
+  return (hash ^ (hash >>> 16)) & 0x3fff_ffff;
 }
+
+const bucketOf = (slot: Slot, key: Uint8Array): number => hashOf(slot, key) & (BUCKETS - 1);
 
 interface LookupCounts {
   found: number;
@@ -31,6 +36,9 @@ export class ShardKeyHistory implements KeyHistory {
   #deletions: Float64Array | undefined;
   /** Any key may have been deleted at this place: by a flush, or because the table did not exist yet. */
   #anyDeletedAt = 0;
+  /** By hash, the keys that WATCH has found absent and that have not been written since, with the place of the WATCH. */
+  #absent: Map<number, number> = new Map();
+  #olderAbsent: Map<number, number> = new Map();
 
   constructor(keyspace: Pick<Keyspace, "head">, applied: AppliedState, databases: Databases, counts: LookupCounts) {
     this.#keyspace = keyspace;
@@ -51,6 +59,25 @@ export class ShardKeyHistory implements KeyHistory {
     const row = this.#keyspace.head(slot, key);
     const changedAt = row?.version ?? Math.max(this.#anyDeletedAt, this.#deletions[bucketOf(slot, key)] as number);
     return Math.max(changedAt, this.#databases.lastSwapOf(databaseOf(slot)));
+  }
+
+  absentSince(slot: Slot, key: Uint8Array): number {
+    const hash = hashOf(slot, key);
+    let since = this.#absent.get(hash) ?? this.#olderAbsent.get(hash);
+    if (since === undefined) {
+      if (this.#absent.size >= ABSENT_KEYS_PER_GENERATION)
+        [this.#olderAbsent, this.#absent] = [this.#absent, new Map()];
+      since = this.place;
+      this.#absent.set(hash, since);
+    }
+    return Math.max(since, this.#databases.lastSwapOf(databaseOf(slot)) + 1);
+  }
+
+  /** Call this when a row is stored. */
+  stored(slot: Slot, key: Uint8Array): void {
+    if (this.#absent.size === 0 && this.#olderAbsent.size === 0) return;
+    const hash = hashOf(slot, key);
+    if (!this.#absent.delete(hash)) this.#olderAbsent.delete(hash);
   }
 
   forgetLookups(): void {

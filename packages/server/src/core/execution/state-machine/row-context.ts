@@ -316,6 +316,7 @@ export class RowContext extends CommandBudget implements CommandContext, PageBud
     if (beforeMs !== nextExpiryMs) this.#setFieldExpiry(slot, key, beforeMs, nextExpiryMs);
     const needsReadBeforeReplace = row.expiresAtMs === 0 && (id !== 0 || nextExpiryMs !== 0);
     this.#keyspace.put(slot, key, needsReadBeforeReplace ? withExpiry(row, NEVER_MS) : row);
+    this.history?.stored(slot, key);
     this.watch?.written(slot, key);
   }
 

@@ -18,7 +18,7 @@ class Shard {
 
   /** Watches the key. The returned function runs a transaction and says whether it was aborted. */
   watch(key: string): () => boolean {
-    const watched = [key, ...this.replica.watch(key)].join("@");
+    const watched = [key, ...this.replica.watch(key).slice(0, 2)].join("@");
     return () => this.run(`exec ${watched} ; set other 1`) === "(nil)";
   }
 
@@ -82,4 +82,26 @@ test("level 2 gives and compares the versions that release 0.2.0 does", () => {
   const isAborted = shard.watch("k");
   shard.run("swap 0 1");
   expect(isAborted()).toBe(false);
+});
+
+test("the place since which a key is absent changes only if the key may have existed", () => {
+  const shard = new Shard();
+  const since = (): number | undefined => shard.replica.watch("k")[2];
+  shard.passTime(1);
+  const seen = [since()];
+  for (const line of ["set other 1", "del other", "del k", "swap 1 2"]) shard.run(line);
+  expect(since()).toBe(seen[0]);
+  for (const lines of [
+    ["set k 1", "del k"],
+    ["rpush k 1", "lpop k"],
+    ["swap 0 1", "swap 0 1"],
+  ]) {
+    for (const line of lines) shard.run(line);
+    seen.push(since());
+  }
+  shard.run("set k 1 px 5");
+  shard.passTime(10);
+  seen.push(since());
+  expect(seen).not.toContain(undefined);
+  expect(new Set(seen).size).toBe(5);
 });

@@ -268,6 +268,17 @@ export class Transactions implements HeldTransaction {
     return later.reply ?? new DeferredReply(later, { spec, args, owner: client }, timer.nowUs());
   }
 
+  /** If this returns false, the connection is woken when EXEC can be tried again. */
+  #areWatchesComplete(): boolean {
+    const watches = this.#watches;
+    if (watches.isInFlight) return false;
+    if (!watches.needsConfirmation) return true;
+    // The confirmation must follow the client's reads.
+    if (!this.#client.replies.empty) return false;
+    watches.confirmAbsence(this.#shared.node, () => this.#client.wake());
+    return !watches.isInFlight;
+  }
+
   #exec(spec: CommandSpec, args: readonly Uint8Array[]): Reply | InFlightRequest | undefined {
     if (!arityFits(spec, args.length)) {
       this.end();
@@ -275,7 +286,7 @@ export class Transactions implements HeldTransaction {
     }
     const multi = this.#multi;
     if (multi === undefined) return err("EXEC without MULTI");
-    if (this.#watches.isInFlight) return undefined;
+    if (!this.#areWatchesComplete()) return undefined;
     const { versions, untilMs, locations } = this.#watches;
     const evicted = this.#evicted;
     const { needsShard } = this;

@@ -31,6 +31,15 @@ import { INPUT_MEMORY_FULL, TRANSACTION_ARGUMENT_OVERHEAD_BYTES } from "./multi.
 
 const WATCH = commandByName(utf8Bytes("watch")) as CommandSpec;
 
+/** No new row gets this version, so a transaction that expects it of an absent key is aborted. */
+const VERSION_OF_NO_ROW = 1;
+
+const numbersOf = (items: readonly Reply[]): number[] =>
+  items.map((item) => {
+    assert(item.type === "integer", "versions and times are integers");
+    return Number(item.value);
+  });
+
 /** The keys of one WATCH that are in one shard. */
 class WatchedKeys {
   readonly keys: readonly Uint8Array[];
@@ -41,6 +50,8 @@ class WatchedKeys {
   watched: readonly Watched[] | undefined;
   /** When a field of one of the keys expires. It is infinite if none does. */
   untilMs: number = Number.POSITIVE_INFINITY;
+  /** Since when the shard has known the absent keys to be absent. Undefined if EXEC has nothing to confirm. */
+  absentSince: number | undefined;
 
   /** Copies the keys, which are views of the connection's input. */
   constructor(keys: readonly Uint8Array[], slot: Slot) {
@@ -51,18 +62,37 @@ class WatchedKeys {
 
   /** Takes the versions from the shard's reply. Those of a repeated read replace the earlier ones. */
   record(items: readonly Reply[]): void {
-    const numbers = items.map((item) => {
-      assert(item.type === "integer", "versions and times are integers");
-      return Number(item.value);
-    });
+    const numbers = numbersOf(items);
     const database = databaseOf(this.slot);
     this.watched = this.keys.map((key, at) => ({ key, version: numbers[at] as number, database }));
-    this.untilMs = numbers[this.keys.length] ?? Number.POSITIVE_INFINITY;
+    this.untilMs = numbers[this.keys.length] || Number.POSITIVE_INFINITY;
+    this.absentSince = numbers[this.keys.length + 1];
+  }
+
+  /** Takes the reply to a second read. Unless the absent keys have stayed absent, the transaction will be aborted. */
+  confirm(reply: Reply): void {
+    const since = reply.type === "array" ? numbersOf(reply.items)[this.keys.length + 1] : undefined;
+    // The shard aborts it and not this node, because a retry with SHERD.ONCE must still find its cached reply.
+    if (since === 0 || since !== this.absentSince) {
+      this.watched = this.watched?.map((watched) => ({ ...watched, version: watched.version || VERSION_OF_NO_ROW }));
+    }
+    this.absentSince = undefined;
   }
 }
 
 const bytesOf = (keys: readonly Uint8Array[]): number =>
   keys.reduce((sum, key) => sum + key.length + TRANSACTION_ARGUMENT_OVERHEAD_BYTES, 0);
+
+function readVersions(node: NodeApi, { slot, keys }: WatchedKeys, complete: (reply: Reply) => void): void {
+  sendToShard(
+    { redirect: false, stale: false, database: databaseOf(slot) },
+    node,
+    transactions.watch,
+    slot,
+    keys,
+    complete,
+  );
+}
 
 /** A WATCH in flight to one shard. The shard replies with the keys' versions, and the client gets OK. */
 export class WatchRequest extends InFlightRequest {
@@ -109,6 +139,27 @@ export class Watches {
   /** Whether a WATCH is still in flight. */
   get isInFlight(): boolean {
     return this.#inFlight.size > 0;
+  }
+
+  /** Whether `confirmAbsence` must be called before EXEC. */
+  get needsConfirmation(): boolean {
+    return this.#parts.some(({ absentSince }) => absentSince !== undefined);
+  }
+
+  /**
+   * Asks the leaders whether the keys that were absent at WATCH have existed since. The versions cannot show that, yet
+   * the client may have read such a key. What happens after this read cannot have influenced the queued commands, so
+   * for that time the versions are enough. The watches are in flight until `done` is called, which may be at once.
+   */
+  confirmAbsence(node: NodeApi, done: () => void): void {
+    const parts = this.#parts.filter(({ absentSince }) => absentSince !== undefined);
+    for (const part of parts) this.#inFlight.add(part);
+    for (const part of parts) {
+      readVersions(node, part, (reply) => {
+        part.confirm(reply);
+        if (this.#inFlight.delete(part) && this.#inFlight.size === 0) done();
+      });
+    }
   }
 
   get versions(): Watched[] {
@@ -171,7 +222,7 @@ export class Watches {
     let failure: Reply | undefined;
     let open = parts.length;
     for (const part of parts) {
-      sendToShard(client, node, transactions.watch, part.slot, part.keys, (reply) => {
+      readVersions(node, part, (reply) => {
         if (reply.type === "array") this.completed(part, reply.items);
         else failure ??= reply;
         open -= 1;
