@@ -14,8 +14,8 @@ import { WholeKeyspace } from "./whole-keyspace.ts";
 const MIB = 1024 * 1024;
 /** A batch takes no further request once its writes and replies have this size. */
 const BATCH_BYTES_TARGET: number = 4 * MIB;
-/** A batch takes no further request once a pass has lasted this long, so that the node's other work goes on. */
-const PASS_MS_MAX = 20;
+/** A pass pauses before its next request when it has run for this long, so that the node's other work goes on. */
+const SLICE_MS = 20;
 /** The size of the writes of one request. Each shard holds its part in memory between prepare and finish. */
 export const CROSS_SHARD_WRITE_BYTES_MAX: number = 256 * MIB;
 /** Rows that a batch writes have versions from here on, which no shard reaches. WATCH thus sees every such write. */
@@ -97,15 +97,23 @@ export class Batch {
     this.valid = Math.min(this.valid, index);
   }
 
-  /** Runs the requests from the first one that is not valid. */
-  runPass(): void {
+  /**
+   * Runs the requests from the first one that is not valid, and drops those that it has not begun after `passMs`. It
+   * yields whenever the caller should let other work run.
+   */
+  *runPass(passMs: number): Generator<void, void, void> {
     const { env } = this.#deps;
-    const untilMs = env.monotonicMs() + PASS_MS_MAX;
+    const untilMs = env.monotonicMs() + passMs;
+    let pauseAtMs = env.monotonicMs() + SLICE_MS;
     const first = this.valid;
     this.#rollBackTo(first);
     this.#runs[first] = (this.#runs[first] ?? 0) + 1;
     this.valid = this.requests.length;
     for (let index = first; index < this.requests.length; index += 1) {
+      if (env.monotonicMs() >= pauseAtMs) {
+        yield;
+        pauseAtMs = env.monotonicMs() + SLICE_MS;
+      }
       this.#running.mayGuess = (this.#runs[index] ?? 0) <= GUESSING_RUNS_MAX;
       this.results.push(this.#runRequest(index));
       const isFull = this.rows.writtenBytes + this.#replyBytes >= BATCH_BYTES_TARGET || env.monotonicMs() >= untilMs;

@@ -50,6 +50,8 @@ export interface AttemptOptions {
   readonly timeMs: number;
   /** Lock all keys before fetching them, because the previous attempt had a conflict. */
   readonly locksFirst: boolean;
+  /** The batch takes no further request once a pass has lasted this long. */
+  readonly passMs: number;
 }
 
 /** One attempt to execute a batch and prepare it in all its shards. It has no effect until it is decided. */
@@ -60,6 +62,8 @@ export class Attempt {
   /** The final replies that clients' sessions have given instead of letting the requests run, by request index. */
   readonly answered: Map<number, Reply> = new Map();
   rounds = 0;
+  /** The time that the passes have taken. */
+  runningMs = 0;
   /** The highest log time that a shard has reported. */
   logTimeMs = 0;
   readonly #deps: BatchDependencies;
@@ -96,7 +100,7 @@ export class Attempt {
   *run(): Task<AttemptOutcome> {
     const { batch } = this;
     do {
-      batch.runPass();
+      yield* this.#runPass();
       this.rounds += 1;
       const isFetched = yield* this.#fetchRound();
       if (this.#isTooLarge) return "tooLarge";
@@ -107,6 +111,12 @@ export class Attempt {
       if (!batch.isComplete && isSlow) return "tooSlow";
     } while (!batch.isComplete);
     return yield* this.#prepare();
+  }
+
+  *#runPass(): Task<void> {
+    const fromMs = this.#elapsedMs;
+    for (const _ of this.batch.runPass(this.#options.passMs)) yield () => true;
+    this.runningMs += this.#elapsedMs - fromMs;
   }
 
   /** Runs the batch again at a later time if a shard may already have shown clients a later state. */

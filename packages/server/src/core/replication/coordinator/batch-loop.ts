@@ -15,6 +15,13 @@ import { Participants } from "./participants.ts";
 import { BATCH_REQUESTS_MAX, QueuedRequest, RequestQueue } from "./request-queue.ts";
 import type { CoordinatorCounts, CoordinatorDependencies, Task } from "./types.ts";
 
+/**
+ * A pass may last as long as the previous batch has waited for messages and disks, within these bounds. With a fixed
+ * time, slow round trips would leave the coordinator idle while its queue grows.
+ */
+const PASS_MS_MIN = 20;
+const PASS_MS_MAX = 500;
+
 const TOO_SLOW = err(
   `the request kept finding further keys on other shards for ${REQUEST_ROUNDS_MS_MAX} ms; nothing was done. Name the keys in KEYS, or give them one hash tag.`,
 );
@@ -37,6 +44,7 @@ export class BatchLoop {
   #counter = 0;
   /** The time of the previous batch, or a later log time of a shard. The time of batches never goes back. */
   #timeMs = 0;
+  #passMs = PASS_MS_MIN;
   #commit: Commit | undefined;
   /** How the previous attempt has ended. */
   #previous: AttemptOutcome = "prepared";
@@ -111,10 +119,12 @@ export class BatchLoop {
   }
 
   *#runBatch(selected: readonly QueuedRequest[]): Task<void> {
+    const { env } = this.#deps;
+    const startedMs = env.monotonicMs();
     this.#counter += 1;
     const id = { term: this.term, counter: this.#counter };
-    const timeMs = Math.max(this.#timeMs, Math.floor(this.#deps.env.wallMs()));
-    const options = { id, timeMs, locksFirst: this.#previous === "conflict" };
+    const timeMs = Math.max(this.#timeMs, Math.floor(env.wallMs()));
+    const options = { id, timeMs, locksFirst: this.#previous === "conflict", passMs: this.#passMs };
     const attempt = new Attempt(this.#batchDeps, this.#shards, selected, options);
     this.#previous = yield* attempt.run();
     this.#timeMs = Math.max(attempt.batch.timeMs, attempt.logTimeMs);
@@ -123,6 +133,8 @@ export class BatchLoop {
     if (this.#previous === "prepared") yield* this.#decide(id, attempt, requests);
     else this.#abort(id, attempt, requests);
     attempt.batch.close();
+    const waitedMs = env.monotonicMs() - startedMs - attempt.runningMs;
+    this.#passMs = Math.min(Math.max(waitedMs, PASS_MS_MIN), PASS_MS_MAX);
   }
 
   *#decide(id: BatchId, { batch, joined }: Attempt, requests: readonly QueuedRequest[]): Task<void> {
