@@ -53,3 +53,7 @@ export const NO_MODULES: RegExp = /dial tcp|no such host|connection refused|tool
 
 /** Matches npm's output when the registry is unreachable. Any other failure of npm must fail the test. */
 export const NO_REGISTRY: RegExp = /ENOTFOUND|ECONNREFUSED|EAI_AGAIN|ENETUNREACH/;
+
+/** Matches Maven's output when Maven Central is unreachable. Any other failure of Maven must fail the test. */
+export const NO_MAVEN_CENTRAL: RegExp =
+  /Unknown host|failure in name resolution|Connection refused|Network is unreachable/;

@@ -25,7 +25,7 @@ async function place(): Promise<{ host: string; respPort: string; clusterPort: s
   return { host: node.host, respPort: `${node.respPort}`, clusterPort: `${node.clusterPort}` };
 }
 
-test("Django, Flask-Caching, cachelib and Dramatiq's limiter", TIMEOUT, async ({ skip }) => {
+test("Django's cache and sessions", TIMEOUT, async ({ skip }) => {
   const why = await pythonMissing();
   if (why !== undefined) skip(`not run: there is no ${why}`);
   const venv = directory();
@@ -39,7 +39,7 @@ test("Django, Flask-Caching, cachelib and Dramatiq's limiter", TIMEOUT, async ({
   expect(ended, ended.output).toMatchObject({ code: 0 });
 });
 
-test("connect-redis, Keyv and cache-manager", TIMEOUT, async ({ skip }) => {
+test("connect-redis with a cluster client", TIMEOUT, async ({ skip }) => {
   const cwd = directory();
   for (const name of ["package.json", "frameworks.mjs"]) copyFileSync(here(`../compat/node/${name}`), join(cwd, name));
   const installed = await run("npm", ["install", "--no-audit", "--no-fund", "--prefer-offline"], { cwd });

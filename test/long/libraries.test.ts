@@ -1,6 +1,6 @@
 /**
  * Runs the main documented use of unmodified Redis libraries in three setups: on the RESP port with one shard, on the
- * RESP port with several shards and hash tags, and on the cluster port for libraries that accept a cluster client.
+ * RESP port with five shards, and on the cluster port for libraries that accept a cluster client.
  */
 import { copyFileSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -12,6 +12,7 @@ import { expect, onTestFinished, test } from "vitest";
 import { TestCluster } from "../harness/cluster.ts";
 import {
   goMissing,
+  NO_MAVEN_CENTRAL,
   NO_MODULES,
   NO_PYPI,
   NO_REGISTRY,
@@ -50,9 +51,7 @@ async function empty({ host, port }: Place): Promise<void> {
   connection.destroy();
 }
 
-const SHARDS = 3;
-/** With this environment variable, the programs use hash tags. */
-const BRACES = { BRACES: "1" } as const;
+const SHARDS = 5;
 
 /** Checks that each job has printed a line that reports success. */
 function expectAllOk(ended: Run, jobs: number): void {
@@ -62,15 +61,15 @@ function expectAllOk(ended: Run, jobs: number): void {
 
 test("Node: locks, rate limits, caches, sessions, messages and queues", TIMEOUT, async ({ skip }) => {
   const cwd = directory();
-  const files = ["package.json", "uses.mjs", "libraries.mjs", "cluster.mjs"];
+  const files = ["package.json", "uses.mjs", "queues.mjs", "libraries.mjs", "cluster.mjs"];
   for (const name of files) copyFileSync(here(name), join(cwd, name));
   const installed = await run("npm", ["install", "--no-audit", "--no-fund", "--prefer-offline"], { cwd });
   if (installed.code !== 0 && NO_REGISTRY.test(installed.output)) skip("not run: npm reaches no registry here");
   expect(installed, installed.output).toMatchObject({ code: 0 });
   const { host, port } = await place(1);
-  expectAllOk(await run(execPath, ["libraries.mjs", host, port], { cwd }), 18);
+  expectAllOk(await run(execPath, ["libraries.mjs", host, port], { cwd }), 22);
   const several = await place(SHARDS);
-  expectAllOk(await run(execPath, ["libraries.mjs", several.host, several.port], { cwd, env: BRACES }), 18);
+  expectAllOk(await run(execPath, ["libraries.mjs", several.host, several.port], { cwd }), 22);
   await empty(several);
   expectAllOk(await run(execPath, ["cluster.mjs", several.host, several.clusterPort], { cwd }), 15);
 });
@@ -78,14 +77,12 @@ test("Node: locks, rate limits, caches, sessions, messages and queues", TIMEOUT,
 interface Program {
   readonly name: string;
   readonly jobs: number;
-  /** The number of those jobs that work with several shards. */
-  readonly tagged: number;
 }
 
 /** `clusterJobs` refers to the jobs of cluster.py, which runs with the same packages. */
 async function runPython(
   requirements: string,
-  { name, jobs, tagged }: Program,
+  { name, jobs }: Program,
   clusterJobs: number,
   skip: (why: string) => void,
 ): Promise<void> {
@@ -100,22 +97,20 @@ async function runPython(
   const { host, port } = await place(1);
   expectAllOk(await run(python, [here(name), host, port]), jobs);
   const several = await place(SHARDS);
-  expectAllOk(await run(python, [here(name), several.host, several.port], { env: BRACES }), tagged);
+  expectAllOk(await run(python, [here(name), several.host, several.port]), jobs);
   if (clusterJobs === 0) return;
   await empty(several);
   expectAllOk(await run(python, [here("cluster.py"), several.host, several.clusterPort]), clusterJobs);
 }
 
 test("Python: locks, rate limits, caches and sessions; with clients for Redis Cluster", TIMEOUT, ({ skip }) =>
-  runPython("requirements.txt", { name: "libraries.py", jobs: 8, tagged: 8 }, 6, skip),
+  runPython("requirements.txt", { name: "libraries.py", jobs: 8 }, 6, skip),
 );
 
-test("Python: queues of work", TIMEOUT, ({ skip }) =>
-  runPython("queues.txt", { name: "queues.py", jobs: 6, tagged: 5 }, 0, skip),
-);
+test("Python: queues of work", TIMEOUT, ({ skip }) => runPython("queues.txt", { name: "queues.py", jobs: 6 }, 0, skip));
 
 test("Python: arq, channels_redis and redis-om", TIMEOUT, ({ skip }) =>
-  runPython("more.txt", { name: "more.py", jobs: 4, tagged: 3 }, 0, skip),
+  runPython("more.txt", { name: "more.py", jobs: 4 }, 0, skip),
 );
 
 test("Go: redsync, redis_rate and asynq", TIMEOUT, async ({ skip }) => {
@@ -131,4 +126,33 @@ test("Go: redsync, redis_rate and asynq", TIMEOUT, async ({ skip }) => {
   expectAllOk(await run(program, [`${several.host}:${several.port}`]), 3);
   await empty(several);
   expectAllOk(await run(program, [`${several.host}:${several.clusterPort}`, "cluster"]), 3);
+});
+
+/** Runs a program, whose last arguments are the host and the RESP port, with one shard and with several. */
+async function expectOkOnBoth(program: string, args: readonly string[], jobs: number): Promise<void> {
+  for (const shards of [1, SHARDS]) {
+    const { host, port } = await place(shards);
+    expectAllOk(await run(program, [...args, host, port]), jobs);
+  }
+}
+
+test("Ruby: Sidekiq", TIMEOUT, async ({ skip }) => {
+  if ((await run("sidekiq", ["--version"])).code !== 0) skip("not run: it needs Debian's ruby-sidekiq");
+  await expectOkOnBoth("ruby", [here("jobs.rb")], 1);
+});
+
+test("PHP: Laravel's queue, cache and limiter", TIMEOUT, async ({ skip }) => {
+  const probe = await run("php", ["-r", "require 'Illuminate/Queue/autoload.php'; new Redis();"]);
+  if (probe.code !== 0) skip("not run: it needs Debian's php-cli, php-redis and php-laravel-framework");
+  await expectOkOnBoth("php", [here("laravel.php")], 3);
+});
+
+test("Java: Jedis and Spring Session", TIMEOUT, async ({ skip }) => {
+  if ((await run("mvn", ["--version"])).code !== 0) skip("not run: there is no Maven");
+  const jars = directory();
+  const goal = "org.apache.maven.plugins:maven-dependency-plugin:3.8.1:copy-dependencies";
+  const copied = await run("mvn", ["-q", "-B", "-f", here("java/pom.xml"), goal, `-DoutputDirectory=${jars}`]);
+  if (copied.code !== 0 && NO_MAVEN_CENTRAL.test(copied.output)) skip("not run: Maven Central is unreachable here");
+  expect(copied, copied.output).toMatchObject({ code: 0 });
+  await expectOkOnBoth("java", ["-cp", join(jars, "*"), here("java/Libraries.java")], 2);
 });

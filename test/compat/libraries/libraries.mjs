@@ -1,5 +1,4 @@
 // node libraries.mjs HOST PORT [NAME...] runs the main documented use of each library, configured as for any Redis.
-// With BRACES=1 in the environment, the libraries use hash tags, which keep their keys in one shard.
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import KeyvRedis from "@keyv/redis";
@@ -14,6 +13,7 @@ import { createClient } from "redis";
 import createLock from "redis-lock";
 import { Repository, Schema } from "redis-om";
 import { createClient as createClient4 } from "redis4";
+import { drainBullMQ, emptyBull, shareBullMQ, useBullMQFlow } from "./queues.mjs";
 import {
   countUnder,
   runJobs,
@@ -35,18 +35,13 @@ import {
 const [, , host, port, ...names] = process.argv;
 const place = { host, port: Number(port) };
 
-/** Returns an option, such as a prefix, with a hash tag. Returns no option if hash tags are not needed. */
-const tagged = (option, name) => (process.env.BRACES === "1" ? { [option]: `{${name}}` } : {});
+const bullMQ = { connection: { ...place, maxRetriesPerRequest: null } };
 const ioredis = () => new Redis(place);
 const nodeRedis = () => createClient({ socket: place }).connect();
 
 const JOBS = {
   "redlock 4": () => useRedlock4(ioredis),
-  "redlock 5": () =>
-    useRedlock5(
-      ioredis,
-      ["a", "b"].map((name) => `${tagged("tag", "resource").tag ?? "resource"}:${name}`),
-    ),
+  "redlock 5": () => useRedlock5(ioredis, ["resource:a", "resource:b"]),
   async "redis-lock"() {
     const client = createClient4({ socket: place });
     await client.connect();
@@ -67,23 +62,25 @@ const JOBS = {
   async "connect-redis"() {
     // The sessions have their own database.
     const client = await createClient({ url: `redis://${host}:${port}/1` }).connect();
-    await useSessions(new SessionStore({ client, ...tagged("prefix", "sessions") }), async () =>
-      assert.equal(await client.dbSize(), 2),
-    );
+    await useSessions(new SessionStore({ client }), async () => assert.equal(await client.dbSize(), 2));
   },
   async "Keyv and cache-manager"() {
     const store = new KeyvRedis(`redis://${host}:${port}/2`);
-    await useCache(new Keyv(store, { namespace: "cache", ...tagged("namespace", "cache"), throwOnErrors: true }));
+    await useCache(new Keyv(store, { namespace: "cache", throwOnErrors: true }));
   },
   // The classic adapter needs its own key, because the streams adapter publishes another format on the default
   // channels.
   "Socket.IO": () => useRooms(() => createAdapter(ioredis(), ioredis(), { key: "classic" })),
   "Socket.IO, sharded": () => useRooms(async () => createShardedAdapter(await nodeRedis(), await nodeRedis())),
   "Socket.IO, by a stream": () => useRooms(async () => createStreamsAdapter(await nodeRedis())),
-  BullMQ: () => useBullMQ({ connection: { ...place, maxRetriesPerRequest: null }, ...tagged("prefix", "bullmq") }),
-  Bull: () => useBull({ redis: place, ...tagged("prefix", "bull") }),
+  BullMQ: () => useBullMQ(bullMQ),
+  "BullMQ, flow": () => useBullMQFlow(bullMQ),
+  "BullMQ, several workers": () => shareBullMQ(bullMQ),
+  "BullMQ, drain": () => drainBullMQ(bullMQ),
+  "Bull, empty": () => emptyBull({ redis: place }),
+  Bull: () => useBull({ redis: place }),
   async "Bee-Queue"() {
-    const queue = new BeeQueue("sums", { redis: place, activateDelayedJobs: true, ...tagged("prefix", "bee") });
+    const queue = new BeeQueue("sums", { redis: place, activateDelayedJobs: true });
     queue.process(2, async ({ data: [one, other] }) => one + other);
     const jobs = [0, 1, 2].map((one) => queue.createJob([one, 1]));
     jobs[2].delayUntil(Date.now() + 200);
@@ -92,7 +89,7 @@ const JOBS = {
     assert.deepEqual((await Promise.all(results)).flat(), [1, 2, 3]);
     await queue.close();
   },
-  "node-resque": () => useResque(() => ({ pkg: "ioredis", ...place, database: 0, ...tagged("namespace", "resque") })),
+  "node-resque": () => useResque(() => ({ pkg: "ioredis", ...place, database: 0 })),
   async "redis-om"() {
     // Uses only the features that need neither the JSON module nor the search module.
     const schema = new Schema(

@@ -1,11 +1,6 @@
-"""
-libraries.py HOST PORT: the documented main job of libraries, unchanged, with keys and databases as with any Redis.
-
-With BRACES=1 in the environment, with the settings that keep their keys together in a store of several shards.
-"""
+"""libraries.py HOST PORT runs the main documented use of each library, configured as for any Redis."""
 
 import asyncio
-import os
 import sys
 import threading
 
@@ -16,7 +11,6 @@ from uses import count_under, run_jobs, use_limits, use_lock, use_and_clear
 
 HOST, PORT = sys.argv[1], int(sys.argv[2])
 URL = f"redis://{HOST}:{PORT}"
-BRACES = os.environ.get("BRACES") == "1"
 
 
 def redis_py_lock():
@@ -66,6 +60,9 @@ def flask_caching():
     cache = Cache(app, config={"CACHE_TYPE": "RedisCache", "CACHE_REDIS_URL": f"{URL}/4"})
     with app.app_context():
         use_and_clear(cache)
+        calls = []
+        costly = cache.memoize(60)(lambda x: calls.append(x) or x)
+        assert [costly(1), costly(1)] == [1, 1] and calls == [1]
 
 
 def flask_session():
@@ -90,7 +87,7 @@ def aiocache_cache():
     from aiocache import RedisCache
 
     async def use():
-        async with RedisCache(endpoint=HOST, port=PORT, db=6, namespace="{app}" if BRACES else "app") as cache:
+        async with RedisCache(endpoint=HOST, port=PORT, db=6, namespace="app") as cache:
             await cache.multi_set([["a", "1"], ["b", "2"]], ttl=60)
             assert await cache.multi_get(["a", "b", "c"]) == ["1", "2", None]
             assert await cache.increment("count", 2) == 2
@@ -101,7 +98,7 @@ def aiocache_cache():
 
 
 def backend(name):
-    return {"BACKEND": name, "LOCATION": URL, "KEY_PREFIX": "{shop}" if BRACES else ""}
+    return {"BACKEND": name, "LOCATION": URL}
 
 
 settings.configure(

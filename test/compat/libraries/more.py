@@ -1,7 +1,6 @@
-"""more.py HOST PORT is like libraries.py, for libraries that need an older redis-py. See queues.py for BRACES."""
+"""more.py HOST PORT is like libraries.py, for libraries that need an older redis-py."""
 
 import asyncio
-import os
 import sys
 import traceback
 
@@ -14,7 +13,6 @@ from redis_om import HashModel, NotFoundError, get_redis_connection
 
 HOST, PORT = sys.argv[1], int(sys.argv[2])
 URL = f"redis://{HOST}:{PORT}/0"
-BRACES = os.environ.get("BRACES") == "1"
 
 
 async def arq():
@@ -51,7 +49,7 @@ async def use_layer(layer):
 
 
 async def channels_core():
-    layer = RedisChannelLayer(hosts=[URL], prefix="{asgi}" if BRACES else "asgi")
+    layer = RedisChannelLayer(hosts=[URL])
     await use_layer(layer)
     await layer.group_add("left", await layer.new_channel())
     await layer.flush()
@@ -91,8 +89,7 @@ async def redis_om():
 
 
 failed = 0
-# arq's key names cannot be given a hash tag.
-for job in (channels_core, channels_pubsub, redis_om) + (() if BRACES else (arq,)):
+for job in (channels_core, channels_pubsub, redis_om, arq):
     try:
         asyncio.run(job())
         print(f"ok: {job.__name__}")

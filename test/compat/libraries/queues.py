@@ -1,8 +1,4 @@
-"""
-queues.py HOST PORT: the documented main job of libraries that queue work, unchanged: tasks are done, and have results.
-
-With BRACES=1 in the environment, with the settings that keep their keys together in a store of several shards.
-"""
+"""queues.py HOST PORT runs tasks with each library that queues work, configured as for any Redis."""
 
 import asyncio
 import operator
@@ -11,7 +7,7 @@ import sys
 import traceback
 
 import dramatiq
-from celery import Celery
+from celery import Celery, chord
 from celery.contrib.testing.worker import start_worker
 from dramatiq.brokers.redis import RedisBroker
 from dramatiq.rate_limits import ConcurrentRateLimiter, WindowRateLimiter
@@ -27,22 +23,25 @@ from taskiq_redis import RedisAsyncResultBackend, RedisStreamBroker
 HOST, PORT = sys.argv[1], int(sys.argv[2])
 URL = f"redis://{HOST}:{PORT}/0"
 SUMS = [1, 2, 3, 4, 5]
-BRACES = os.environ.get("BRACES") == "1"
 
 
 def add(one, other):
     return one + other
 
 
+def total(numbers):
+    return sum(numbers)
+
+
 def celery():
     app = Celery("celery", broker=URL, backend=URL)
-    if BRACES:
-        app.conf.broker_transport_options = {"global_keyprefix": "{celery}"}
-        app.conf.result_backend_transport_options = {"global_keyprefix": "{celery}"}
-    task = app.task(add)
+    task, summing = app.task(add), app.task(total)
     with start_worker(app, perform_ping_check=False, pool="solo", loglevel="ERROR"):
         results = [task.delay(number, 1) for number in range(5)]
         assert [result.get(timeout=60) for result in results] == SUMS
+        # Each priority is a list of its own, and a chord counts its results in a transaction over several keys.
+        parts = [task.s(number, 1).set(priority=2 * number) for number in range(5)]
+        assert chord(parts)(summing.s()).get(timeout=60) == sum(SUMS)
 
 
 def huey():
@@ -59,7 +58,7 @@ def huey():
 
 
 def dramatiq_broker():
-    broker = RedisBroker(url=URL, namespace="{dramatiq}" if BRACES else "dramatiq")
+    broker = RedisBroker(url=URL)
     broker.add_middleware(Results(backend=RedisBackend(url=URL)))
     dramatiq.set_broker(broker)
     task = dramatiq.actor(add, store_results=True)
@@ -74,7 +73,7 @@ def dramatiq_broker():
 
 def dramatiq_limiters():
     backend = LimiterBackend(url=URL)
-    window = WindowRateLimiter(backend, "{mails}" if BRACES else "mails", limit=2, window=60)
+    window = WindowRateLimiter(backend, "mails", limit=2, window=60)
     for allowed in (True, True, False):
         with window.acquire(raise_on_failure=False) as acquired:
             assert acquired is allowed
@@ -89,16 +88,19 @@ def rq():
     connection = Redis(host=HOST, port=PORT)
     queue = Queue("rq", connection=connection)
     jobs = [queue.enqueue(operator.add, number, 1) for number in range(5)]
-    SimpleWorker([queue], connection=connection).work(burst=True, logging_level="ERROR")
+    last = queue.enqueue(operator.add, 6, 1, depends_on=jobs)
+    SimpleWorker([Queue("urgent", connection=connection), queue], connection=connection).work(burst=True, logging_level="ERROR")
     assert [job.latest_result(timeout=60).return_value for job in jobs] == SUMS
+    assert last.latest_result(timeout=60).return_value == 7
+    unwanted = [queue.enqueue(operator.add, number, 1) for number in range(5)]
+    assert queue.empty() == 5 and connection.exists(*(job.key for job in unwanted)) == 0
 
 
 def taskiq():
     """Workers are consumers of a group."""
 
     async def use():
-        name = "{taskiq}" if BRACES else "taskiq"
-        broker = RedisStreamBroker(url=URL, queue_name=name).with_result_backend(RedisAsyncResultBackend(redis_url=URL))
+        broker = RedisStreamBroker(url=URL).with_result_backend(RedisAsyncResultBackend(redis_url=URL))
         task = broker.task(task_name="add")(add)
         broker.is_worker_process = True
         await broker.startup()
@@ -111,8 +113,7 @@ def taskiq():
 
 
 failed = 0
-# RQ's key names cannot be given a hash tag.
-for job in (celery, huey, dramatiq_broker, dramatiq_limiters, taskiq) + (() if BRACES else (rq,)):
+for job in (celery, huey, dramatiq_broker, dramatiq_limiters, rq, taskiq):
     try:
         job()
         print(f"ok: {job.__name__}")

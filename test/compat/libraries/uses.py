@@ -53,6 +53,8 @@ def use_many(cache):
 
 
 def use_and_clear(cache):
+    cache.set("a", [1], 60)
+    assert not cache.add("a", 2) and cache.get("a") == [1]
     use_many(cache)
     cache.clear()
     assert cache.get("3") is None

@@ -13,7 +13,7 @@ const here = { "127.0.0.1": host, 6379: respPort, 7379: clusterPort };
 const blocks = [...readFileSync(page, "utf8").matchAll(/^```js\n(.*?)^```$/gms)].map(([, block]) =>
   block.replaceAll(/127\.0\.0\.1|6379|7379/g, (place) => here[place]),
 );
-assert.equal(blocks.length, 3);
+assert.equal(blocks.length, 1);
 
 /** Runs the page's code block with the index `at`, and returns the variables with the given names. */
 async function made(at, ...names) {
@@ -36,23 +36,6 @@ async function useSessions(store) {
 }
 
 await useSessions((await made(0, "store")).store);
-await useSessions((await made(2, "store")).store);
-
-const { keyv, cache } = await made(1, "keyv", "cache");
-// Keyv reports errors only through this event, and otherwise treats them as a missing key.
-keyv.on("error", (error) => {
-  throw error;
-});
-await keyv.setMany([1, 2, 3].map((value) => ({ key: `${value}`, value })));
-assert.deepEqual(await keyv.getMany(["1", "2", "3", "4"]), [1, 2, 3, undefined]);
-await keyv.deleteMany(["1", "2"]);
-assert.equal(await keyv.get("1"), undefined);
-await cache.mset([1, 2, 3].map((value) => ({ key: `${value}`, value, ttl: 60_000 })));
-assert.deepEqual(await cache.mget(["1", "2", "3"]), [1, 2, 3]);
-let computed = 0;
-for (let times = 0; times < 2; times += 1) assert.equal(await cache.wrap("costly", () => ++computed), 1);
-await cache.clear();
-assert.equal(await keyv.get("3"), undefined);
 
 console.log("all ok");
 exit(0);

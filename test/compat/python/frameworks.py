@@ -20,7 +20,7 @@ def settings():
         yield names
 
 
-DJANGO, FLASK, CACHELIB, DRAMATIQ = settings()
+(DJANGO,) = settings()
 
 
 class Frameworks(unittest.TestCase):
@@ -57,45 +57,6 @@ class Frameworks(unittest.TestCase):
         session.save()
         self.assertEqual(SessionStore(session.session_key)["user"], 1)
         session.flush()
-
-    def test_flask_caching(self):
-        from flask import Flask
-
-        cache = FLASK["cache"]
-        app = Flask("compat")
-        cache.init_app(app, cache.config)
-        with app.app_context():
-            cache.set("a", [1], 60)
-            self.assertEqual(cache.get("a"), [1])
-            self.use_many(cache)
-            calls = []
-            costly = cache.memoize(60)(lambda x: calls.append(x) or x)
-            self.assertEqual([costly(1), costly(1)], [1, 1])
-            self.assertEqual(calls, [1])
-
-    def test_cachelib(self):
-        cache = CACHELIB["cache"]
-        cache.set("a", [1], 60)
-        self.assertEqual(cache.get("a"), [1])
-        self.assertFalse(cache.add("a", 2))
-        self.use_many(cache)
-
-    def use_many(self, cache):
-        names = [str(n) for n in range(20)]
-        cache.set_many({name: name for name in names})
-        self.assertEqual(cache.get_many(*names), names)
-        cache.delete_many("1", "2")
-        self.assertIsNone(cache.get("1"))
-        cache.clear()
-        self.assertIsNone(cache.get("3"))
-
-    def test_dramatiq(self):
-        limiter = DRAMATIQ["limiter"]
-        admitted = []
-        for _ in range(3):
-            with limiter.acquire(raise_on_failure=False) as free:
-                admitted.append(free)
-        self.assertEqual(admitted, [True, True, False])
 
 
 if __name__ == "__main__":
