@@ -16,7 +16,18 @@ export const verbatim = (text: string): Reply => ({ type: "verbatim", format: "t
 /** An upper bound on the size of a reply apart from its data, including when it is stored in a session's row. */
 export const REPLY_OVERHEAD_BYTES = 32;
 
-/** Estimates the size of a reply in memory or on the wire. */
+/** The bytes of a status, or of an error's kind, that REPLY_OVERHEAD_BYTES includes. */
+const INCLUDED_TEXT_BYTES = 21;
+const NOT_ASCII = /[\u0080-\uffff]/;
+
+/** An upper bound on the text's size in UTF-8. */
+const textBytes = (text: string): number => (NOT_ASCII.test(text) ? 3 : 1) * text.length;
+
+/** A script can return a status, or an error's kind, of any length. */
+const longTextBytes = (text: string): number =>
+  3 * text.length <= INCLUDED_TEXT_BYTES ? 0 : Math.max(0, textBytes(text) - INCLUDED_TEXT_BYTES);
+
+/** Estimates the size of a reply in memory. The result is an upper bound on its size in a message or a log entry. */
 export function replyBytes(reply: Reply): number {
   if (reply instanceof Packed) return REPLY_OVERHEAD_BYTES + reply.weight;
   switch (reply.type) {
@@ -35,13 +46,26 @@ export function replyBytes(reply: Reply): number {
       );
     case "several":
       return reply.replies.reduce((bytes, one) => bytes + replyBytes(one), REPLY_OVERHEAD_BYTES);
+    case "simple":
+      return REPLY_OVERHEAD_BYTES + longTextBytes(reply.text);
     case "error":
+      return REPLY_OVERHEAD_BYTES + longTextBytes(reply.kind) + textBytes(reply.text);
     case "verbatim":
     case "bigNumber":
-      return REPLY_OVERHEAD_BYTES + reply.text.length;
+      return REPLY_OVERHEAD_BYTES + textBytes(reply.text);
     default:
       return REPLY_OVERHEAD_BYTES;
   }
+}
+
+/** The size by which format levels 1 and 2 limit the replies of a transaction. It omits statuses, and must never change. */
+export function replyBytesBelowLevel3(reply: Reply): number {
+  if (reply.type === "simple") return REPLY_OVERHEAD_BYTES;
+  if (reply instanceof Packed) return replyBytes(reply);
+  if (!isAggregate(reply)) return "text" in reply ? REPLY_OVERHEAD_BYTES + reply.text.length : replyBytes(reply);
+  let bytes = REPLY_OVERHEAD_BYTES;
+  for (const item of flatItemsOf(reply)) bytes += replyBytesBelowLevel3(item);
+  return bytes;
 }
 
 /** A reply that consists of other replies, and that a shard may return. */

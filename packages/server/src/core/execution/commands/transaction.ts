@@ -11,7 +11,7 @@ import { defineInternalCommand } from "./define.ts";
 import { err, wrongArity } from "./errors.ts";
 import { runAtLevel1 } from "./level-1/transaction.ts";
 import { Overlay } from "./overlay.ts";
-import { objectCountOf, replyBytes, replyObjectsMax } from "./replies.ts";
+import { objectCountOf, replyBytes, replyBytesBelowLevel3, replyObjectsMax } from "./replies.ts";
 import { replyLimitText, tooManyElements } from "./reply-errors.ts";
 import { CostAccumulator } from "./transaction-costs.ts";
 import { decodeTransaction, type Transaction } from "./transaction-format.ts";
@@ -172,7 +172,7 @@ function run(context: CommandContext, slot: Slot, transaction: Transaction): Rep
     if (!rows.charge(0)) return NOT_RESIDENT;
     if (reply === NOT_RESIDENT) progress.isComplete = false;
     if (reply === NOT_RESIDENT || !progress.isComplete) continue;
-    progress.bytes += replyBytes(reply);
+    progress.bytes += context.level < LEVEL_3 ? replyBytesBelowLevel3(reply) : replyBytes(reply);
     if (progress.bytes > context.replyBytesMax) return repliesTooLarge(context.replyBytesMax);
     progress.objects += objectCountOf(reply);
     if (progress.objects > objectsMax) return tooManyElements(objectsMax);

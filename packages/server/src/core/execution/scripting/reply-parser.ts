@@ -11,18 +11,20 @@ export function replyOf(resp: Uint8Array): Reply {
 
 /**
  * Whether `replyOf` can parse the reply in bounded memory. A reply from a large Lua heap could otherwise exhaust the
- * JavaScript heap of every replica, with its objects or with the text of a status.
+ * JavaScript heap of every replica, with its objects or with the texts of statuses and errors.
  */
 export function isParsable(resp: Uint8Array): boolean {
   // An element has at least three bytes.
   if (resp.length <= 3 * REPLY_OBJECTS_MAX) return true;
-  for (let [at, elements] = [0, 1]; at < resp.length; elements += 1) {
+  for (let [at, elements, textBytes] = [0, 1, 0]; at < resp.length; elements += 1) {
     const type = String.fromCharCode(resp[at] as number);
     const end = resp.indexOf(CR, at);
+    if (type === "+" || type === "-" || type === "(") textBytes += end - at;
     let length = 0;
     if (type === "$" || type === "=")
       for (at += 1; at < end; at += 1) length = length * 10 + (resp[at] as number) - 0x30;
-    if (elements > REPLY_OBJECTS_MAX || (type === "=" ? length : end - at) > REPLY_BYTES_MAX) return false;
+    if (type === "=") textBytes += length;
+    if (elements > REPLY_OBJECTS_MAX || textBytes > REPLY_BYTES_MAX) return false;
     at = end + 2 + (type === "$" || type === "=" ? length + 2 : 0);
   }
   return true;

@@ -38,7 +38,7 @@ const SCRIPTS_FULL = err(
   `the shard's scripts exceed ${SCRIPT_TEXTS_BYTES_MAX} bytes: SCRIPT FLUSH drops those that nobody uses any more`,
 );
 const REPLY_TOO_LARGE = err(
-  `the script's reply has more than ${REPLY_OBJECTS_MAX} elements, or a status or error of more than ${REPLY_BYTES_MAX} bytes; nothing was done`,
+  `the script's reply has more than ${REPLY_OBJECTS_MAX} elements, or more than ${REPLY_BYTES_MAX} bytes of statuses and errors; nothing was done`,
 );
 const SHA_BYTES = 40;
 /** The size limit for one page of loaded scripts. The last script of a page may exceed it. */

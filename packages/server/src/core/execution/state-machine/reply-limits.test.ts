@@ -37,4 +37,5 @@ test("a script's reply is parsed only if its elements and texts are bounded", ()
   expect(isParsable(withBulks(REPLY_OBJECTS_MAX - 1))).toBe(true);
   expect(isParsable(withBulks(REPLY_OBJECTS_MAX))).toBe(false);
   expect(isParsable(replyOf("+", "x", 17 * MIB))).toBe(false);
+  expect(isParsable(Buffer.from(`*3\r\n${`+${"x".repeat(6 * MIB)}\r\n`.repeat(3)}`))).toBe(false);
 });

@@ -102,10 +102,7 @@ class PieceEncoder {
   }
 }
 
-function isShort(reply: Reply): boolean {
-  if (reply.type === "simple") return reply.text.length < SPARE_BYTES;
-  return !isAggregate(reply) && replyBytes(reply) < SPARE_BYTES;
-}
+const isShort = (reply: Reply): boolean => !isAggregate(reply) && replyBytes(reply) < SPARE_BYTES;
 
 /** An aggregate whose items are still arriving. */
 interface OpenAggregate {

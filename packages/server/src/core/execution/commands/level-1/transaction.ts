@@ -8,7 +8,7 @@ import {
 } from "../../../base/index.ts";
 import { err, TOO_MUCH_WORK } from "../errors.ts";
 import { Overlay } from "../overlay.ts";
-import { replyBytes } from "../replies.ts";
+import { replyBytesBelowLevel3 } from "../replies.ts";
 import type { Transaction } from "../transaction-format.ts";
 import { type CommandContext, NIL_ARRAY, NOT_RESIDENT, type Reply } from "../types.ts";
 import { growthAlone } from "./costs.ts";
@@ -50,7 +50,7 @@ function runCommands(
     const reply = spec.run(context, slot, args);
     if (reply === NOT_RESIDENT) return NOT_RESIDENT;
     if (overlay.bytes > TRANSACTION_WRITES_BYTES_MAX) return WRITES_TOO_MUCH;
-    bytes += replyBytes(reply);
+    bytes += replyBytesBelowLevel3(reply);
     if (bytes > TRANSACTION_REPLY_BYTES_MAX) return REPLIES_TOO_LARGE;
     items.push(reply);
   }
