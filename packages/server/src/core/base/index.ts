@@ -46,6 +46,6 @@ export * from "./request-limits.ts";
 export { DATABASES, databaseOf, hashSlotOf, inAnySlots, inDatabase, isInAnySlots } from "./slots.ts";
 export { BumpAllocator, smallBytes, smallCopy } from "./small-buffers.ts";
 export * from "./string-limits.ts";
-export { latin1, latin1Bytes, mapKeyOf, utf8, utf8Bytes } from "./text.ts";
+export { keyOfMapKey, latin1, latin1Bytes, mapKeyOf, utf8, utf8Bytes } from "./text.ts";
 export * from "./work-limits.ts";
 export { ZeroCopyWriter } from "./zero-copy-writer.ts";

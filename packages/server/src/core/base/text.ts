@@ -28,18 +28,28 @@ export function latin1Bytes(text: string): Uint8Array<ArrayBuffer> {
 
 /** V8 hashes a string of 16,384 characters or more by its length alone. This leaves room for a short prefix. */
 const HASHED_LENGTH_MAX = 16_000;
+/** The first character of a packed key, plus 1 if the key's length is odd. No latin1 string has such a character. */
+const PACKED = 0x200;
 
 /**
  * Returns a string that identifies a latin1 key in a Map. The longest keys are packed into two bytes per character,
  * because they would all collide, and filling the Map would take quadratic time.
  */
 export function mapKeyOf(key: string): string {
-  if (key.length <= HASHED_LENGTH_MAX) return key;
+  // Packing would not help a longer string, which no valid key is.
+  if (key.length <= HASHED_LENGTH_MAX || key.length > 2 * HASHED_LENGTH_MAX) return key;
   const units = new Uint16Array(1 + Math.ceil(key.length / 2));
-  // No latin1 string starts with such a character.
-  units[0] = 0x200 + (key.length % 2);
+  units[0] = PACKED + (key.length % 2);
   for (let at = 0; at < key.length; at += 2) units[1 + at / 2] = key.charCodeAt(at) | (key.charCodeAt(at + 1) << 8);
   return String.fromCharCode.apply(null, units as unknown as number[]);
+}
+
+/** The inverse of `mapKeyOf`. */
+export function keyOfMapKey(mapKey: string): string {
+  if (mapKey === "" || mapKey.charCodeAt(0) < PACKED) return mapKey;
+  const bytes = new Uint8Array(2 * (mapKey.length - 1) - (mapKey.charCodeAt(0) - PACKED));
+  for (let at = 0; at < bytes.length; at += 1) bytes[at] = mapKey.charCodeAt(1 + (at >> 1)) >> (8 * (at & 1));
+  return latin1(bytes);
 }
 
 const encoder = new TextEncoder();

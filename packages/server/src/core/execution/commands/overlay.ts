@@ -4,6 +4,7 @@ import {
   databaseOf,
   hashSlotOf,
   hasOwnBuffer,
+  LEVEL_3,
   type Level,
   mapKeyOf,
   type Slot,
@@ -22,6 +23,8 @@ const COPIED_BYTES_MAX = 1_024;
 
 /** The memory that a buffered change takes, in addition to its payload and two copies of its key. */
 const CHANGE_BYTES = 256;
+/** The work of visiting one buffered change. */
+const CHANGE_VISIT_WORK_BYTES = 64;
 
 /** The chunks are small, because each changed row may keep one alive until the command ends. */
 const pieces = new BumpAllocator(2_048);
@@ -60,7 +63,13 @@ export class Overlay implements TransactionRows {
     this.databases = under.databases && new OverlayDatabases(under, (database) => this.#discard(database));
   }
 
+  /** DBSIZE, KEYS and FLUSHDB visit all changes, and a script can call them in a loop. */
+  #chargeForAllChanges(): void {
+    if (this.level >= LEVEL_3) this.charge(this.#changes.size * CHANGE_VISIT_WORK_BYTES);
+  }
+
   #discard(database: number): void {
+    this.#chargeForAllChanges();
     for (const [name, { slot }] of this.#changes) if (databaseOf(slot) === database) this.#changes.delete(name);
   }
 
@@ -184,6 +193,7 @@ export class Overlay implements TransactionRows {
   }
 
   #changesIn(database: number): readonly RowChange[] {
+    this.#chargeForAllChanges();
     return [...this.#changes.values()].filter(({ slot }) => databaseOf(slot) === database);
   }
 
@@ -191,8 +201,8 @@ export class Overlay implements TransactionRows {
     const under = this.#isFlushed(slot) ? [] : this.#under.keysOf(slot);
     const changes = this.#changesIn(databaseOf(slot));
     if (under === undefined || changes.length === 0) return under;
-    const changed = new Set(changes.map(({ key }) => this.latin1(key)));
-    const keys = under.filter(({ key }) => !changed.has(key));
+    const changed = new Set(changes.map(({ key }) => mapKeyOf(this.latin1(key))));
+    const keys = under.filter(({ key }) => !changed.has(mapKeyOf(key)));
     for (const { slot: given, key, row } of changes) {
       if (row === null) continue;
       keys.push({ slot: hashSlotOf(slotFor(given, key)), key: this.latin1(key), expiresAtMs: row.expiresAtMs });

@@ -93,7 +93,8 @@ export class BatchContext extends RowContext implements DatabaseChanges {
   }
 
   override keysOf(slot: Slot): readonly FoundKey[] | undefined {
-    return this.#deps.whole.keysOf(databaseOf(slot))?.filter(({ expiresAtMs }) => this.isUnexpired(expiresAtMs));
+    const keys = this.#deps.whole.keysOf(databaseOf(slot));
+    return keys === null ? this.failOnLongKeys() : keys?.filter(({ expiresAtMs }) => this.isUnexpired(expiresAtMs));
   }
 
   flush(database: number | undefined): void {

@@ -1,4 +1,4 @@
-import { databaseOf, type GroupId, latin1Bytes, type Slot } from "../../base/index.ts";
+import { databaseOf, type GroupId, latin1Bytes, mapKeyOf, type Slot } from "../../base/index.ts";
 import { idOf } from "../../storage/btree/index.ts";
 import { type Row, type RowHead, RowKind } from "../../storage/store/index.ts";
 import { hasPayload } from "../state-machine/index.ts";
@@ -72,7 +72,7 @@ export class RowCache {
   }
 
   find(slot: Slot, key: Uint8Array): CachedKey | undefined {
-    return this.#entries.get(this.#nameOf(slot, key));
+    return this.#entries.get(mapKeyOf(this.#nameOf(slot, key)));
   }
 
   #nameOf(slot: Slot, key: Uint8Array): string {
@@ -82,10 +82,11 @@ export class RowCache {
   /** Adds the key if it is unknown. */
   entryOf(slot: Slot, key: Uint8Array): CachedKey {
     const name = this.#nameOf(slot, key);
-    let entry = this.#entries.get(name);
+    const mapKey = mapKeyOf(name);
+    let entry = this.#entries.get(mapKey);
     if (entry === undefined) {
       entry = new CachedKey(name, slot, this.#shardOf(slot));
-      this.#entries.set(name, entry);
+      this.#entries.set(mapKey, entry);
       this.bytes += ENTRY_OVERHEAD_BYTES + name.length;
     }
     return entry;
@@ -111,14 +112,15 @@ export class RowCache {
   }
 
   markUsed(entry: CachedKey): void {
-    if (this.#entries.delete(entry.name)) this.#entries.set(entry.name, entry);
+    const mapKey = mapKeyOf(entry.name);
+    if (this.#entries.delete(mapKey)) this.#entries.set(mapKey, entry);
   }
 
   /** Evicts entries until the cache has at most `bytesMax`. Call this only between batches. */
   shrink(bytesMax: number): void {
-    for (const entry of this.#entries.values()) {
+    for (const [mapKey, entry] of this.#entries) {
       if (this.bytes <= bytesMax) return;
-      this.#entries.delete(entry.name);
+      this.#entries.delete(mapKey);
       this.bytes -= ENTRY_OVERHEAD_BYTES + entry.name.length + entry.bytes;
     }
   }

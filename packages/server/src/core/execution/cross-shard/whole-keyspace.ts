@@ -1,4 +1,4 @@
-import { DATABASES, databaseOf, type GroupId, hashSlotOf } from "../../base/index.ts";
+import { DATABASES, databaseOf, type GroupId, hashSlotOf, mapKeyOf } from "../../base/index.ts";
 import { type FoundKey, NEVER_MS } from "../../storage/store/index.ts";
 import type { LockReply } from "../state-machine/index.ts";
 import type { BatchRows } from "./batch-rows.ts";
@@ -13,7 +13,7 @@ export class WholeKeyspace {
   readonly #running: RunningRequest;
   #isNeeded = false;
   #counts: number[] | undefined;
-  readonly #lists: Map<number, readonly FoundKey[]> = new Map();
+  readonly #lists: Map<number, readonly FoundKey[] | null> = new Map();
   readonly #wantedLists: Set<number> = new Set();
 
   constructor(rows: BatchRows, shards: Shards, running: RunningRequest) {
@@ -37,10 +37,8 @@ export class WholeKeyspace {
     this.#counts = Array.from({ length: DATABASES }, (_, database) => total(database));
     for (const { scriptBytesLeft } of replies) this.scriptBytesLeft = Math.min(this.scriptBytesLeft, scriptBytesLeft);
     for (const [at, database] of [...this.#wantedLists].entries()) {
-      this.#lists.set(
-        database,
-        replies.flatMap(({ lists }) => lists[at] ?? []),
-      );
+      const parts = replies.map(({ lists }) => lists[at]);
+      this.#lists.set(database, parts.includes(null) ? null : parts.flatMap((keys) => keys ?? []));
     }
     this.#wantedLists.clear();
   }
@@ -66,19 +64,20 @@ export class WholeKeyspace {
     return count;
   }
 
-  /** The result may include expired keys. */
-  keysOf(database: number): readonly FoundKey[] | undefined {
+  /** The result may include expired keys. It is null if a shard has too many long keys to list them. */
+  keysOf(database: number): readonly FoundKey[] | null | undefined {
     if (!this.require()) return undefined;
     const isEmpty = this.#rows.flushed.includes(database) || this.#counts?.[database] === 0;
     const stored = isEmpty ? [] : this.#lists.get(database);
+    if (stored === null) return null;
     if (stored === undefined) {
       this.#wantedLists.add(database);
       this.#running.hasMissed = true;
       return undefined;
     }
     const written = [...this.#rows.written].filter(([{ slot }]) => databaseOf(slot) === database);
-    const names = new Set(written.map(([{ name }]) => name.slice(1)));
-    const keys = stored.filter(({ key }) => !names.has(key));
+    const names = new Set(written.map(([{ name }]) => mapKeyOf(name.slice(1))));
+    const keys = stored.filter(({ key }) => !names.has(mapKeyOf(key)));
     for (const [{ slot, name }, row] of written) {
       const expiresAtMs = row?.expiresAtMs === NEVER_MS ? 0 : row?.expiresAtMs;
       if (expiresAtMs !== undefined) keys.push({ slot: hashSlotOf(slot), key: name.slice(1), expiresAtMs });

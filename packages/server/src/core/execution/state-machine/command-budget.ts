@@ -3,6 +3,7 @@ import {
   LEVEL_1,
   LEVEL_3,
   type Level,
+  mapKeyOf,
   REPLY_BYTES_LEVEL_3_MAX,
   REPLY_BYTES_MAX,
 } from "../../base/index.ts";
@@ -101,7 +102,7 @@ export class CommandBudget {
   protected chargeValue(key: Uint8Array, bytes: number, database = 0): boolean {
     const remembersAll = this.valuesLeft < this.#rememberBelow;
     if (bytes > HEAD_VALUE_BYTES_MAX || remembersAll) {
-      const name = `${database} ${this.latin1(key)}`;
+      const name = `${database} ${mapKeyOf(this.latin1(key))}`;
       if (this.large.has(name)) return this.valuesLeft >= 0;
       this.large.add(name);
       if (remembersAll) this.valuesLeft -= REMEMBERED_ROW_BYTES + key.length;

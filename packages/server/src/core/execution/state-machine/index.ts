@@ -17,6 +17,7 @@
  * This folder does not fetch rows (it reports the missing ones and is called again), know Raft roles, or talk to
  * clients.
  */
+
 export {
   type AppliedPosition,
   AppliedState,
@@ -107,6 +108,7 @@ export type { KeyWatch } from "./key-watch.ts";
 export { KeylessStateMachine } from "./keyless-state-machine.ts";
 export { KeyspaceStatistics } from "./keyspace-statistics.ts";
 export { decodeLevel, encodeLevel, LevelState } from "./level-state.ts";
+export { LISTED_LONG_KEYS_BYTES_MAX, longKeyBytesOf } from "./listed-keys.ts";
 export { newShardRows } from "./new-shard.ts";
 export { isClientCommand, isFromCoordinator, isKeyRead, Opcode } from "./opcodes.ts";
 export { decodeReply, encodeReply } from "./reply.ts";

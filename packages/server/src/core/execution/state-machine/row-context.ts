@@ -40,6 +40,7 @@ import type { KeyCounts } from "./counts.ts";
 import type { Databases } from "./databases.ts";
 import type { ShardKeyHistory } from "./key-history.ts";
 import type { KeyWatch } from "./key-watch.ts";
+import { LISTED_LONG_KEYS_BYTES_MAX, longKeyBytesOf, TOO_MANY_LONG_KEYS } from "./listed-keys.ts";
 import { type CommandKeyspace, type PageBudget, ShardPages } from "./shard-pages.ts";
 import type { SlicedContext, SlicedTransaction } from "./sliced-transaction.ts";
 import { type LockCheck } from "./two-phase/held-batch.ts";
@@ -193,6 +194,11 @@ export class RowContext extends CommandBudget implements CommandContext, PageBud
     this.#fail(LOST_PAGE);
   }
 
+  protected failOnLongKeys(): undefined {
+    this.#fail(TOO_MANY_LONG_KEYS);
+    return undefined;
+  }
+
   referToCoordinator(): boolean {
     if (this.shardLevel >= LEVEL_3) this.#fail(NEEDS_COORDINATOR);
     return this.shardLevel >= LEVEL_3;
@@ -252,6 +258,7 @@ export class RowContext extends CommandBudget implements CommandContext, PageBud
     const database = databaseOf(slot);
     const keys = this.#counts.keysIn(database) === 0 ? [] : this.keyLists.get(database);
     if (keys === undefined) this.keysNeeded = database;
+    else if (longKeyBytesOf(keys) > LISTED_LONG_KEYS_BYTES_MAX) return this.failOnLongKeys();
     return keys?.filter(({ expiresAtMs }) => this.isUnexpired(expiresAtMs));
   }
 

@@ -143,7 +143,10 @@ export interface StateMachine {
    * database. The caller must read the keys and pass them to `takeKeys`.
    */
   readonly keysNeeded: number | undefined;
-  /** The keys must be those of the present state. They are forgotten when the command is done. */
+  /**
+   * The keys must be those of the present state. They are forgotten when the command is done. The caller may stop
+   * reading keys once they exceed LISTED_LONG_KEYS_BYTES_MAX, because the command then fails.
+   */
   takeKeys(database: number, keys: readonly FoundKey[]): void;
   /**
    * A hint for prefetching: the rows that the entry will probably need and that are not in memory. It throws as `apply`

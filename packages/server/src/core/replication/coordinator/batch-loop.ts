@@ -46,6 +46,8 @@ export class BatchLoop {
   #timeMs = 0;
   #passMs = PASS_MS_MIN;
   #commit: Commit | undefined;
+  /** The number of requests that the next batch may take. */
+  #requestsMax: number = BATCH_REQUESTS_MAX;
   /** How the previous attempt has ended. */
   #previous: AttemptOutcome = "prepared";
 
@@ -108,10 +110,7 @@ export class BatchLoop {
     const { env } = this.#deps;
     for (;;) {
       yield () => this.#queue.length > 0 && this.#shards.areReady;
-      const selected = this.#queue.select(
-        this.#previous === "tooLarge" ? 1 : BATCH_REQUESTS_MAX,
-        env.monotonicMs() - (this.#deps.busy?.graceMs ?? 0),
-      );
+      const selected = this.#queue.select(this.#requestsMax, env.monotonicMs() - (this.#deps.busy?.graceMs ?? 0));
       if (selected.length > 0) yield* this.#runBatch(selected);
       this.#batchDeps.cache.shrink(ROW_CACHE_BYTES);
       this.#deps.requests().retry(this.replica.group);
@@ -130,11 +129,22 @@ export class BatchLoop {
     this.#timeMs = Math.max(attempt.batch.timeMs, attempt.logTimeMs);
     this.#counts.rounds += attempt.rounds;
     const requests = selected.slice(0, attempt.batch.requests.length);
+    this.#resize(selected.length, requests.length);
     if (this.#previous === "prepared") yield* this.#decide(id, attempt, requests);
-    else this.#abort(id, attempt, requests);
+    else this.#abort(id, attempt, requests, selected.length === 1);
     attempt.batch.close();
     const waitedMs = env.monotonicMs() - startedMs - attempt.runningMs;
     this.#passMs = Math.min(Math.max(waitedMs, PASS_MS_MIN), PASS_MS_MAX);
+  }
+
+  /**
+   * A batch fetches the rows of all selected requests, but may have room for only the first few. If the rows of the
+   * others do not stay in the cache, every batch would fetch them again. So the limit drops, and then doubles again.
+   */
+  #resize(selected: number, kept: number): void {
+    if (this.#previous === "tooLarge") this.#requestsMax = 1;
+    else if (kept === selected) this.#requestsMax = Math.min(2 * this.#requestsMax, BATCH_REQUESTS_MAX);
+    else if (this.#batchDeps.cache.bytes > 2 * ROW_CACHE_BYTES) this.#requestsMax = kept;
   }
 
   *#decide(id: BatchId, { batch, joined }: Attempt, requests: readonly QueuedRequest[]): Task<void> {
@@ -153,13 +163,13 @@ export class BatchLoop {
   }
 
   /** The requests stay in the queue, except those that their clients' sessions have answered. */
-  #abort(id: BatchId, { joined, answered }: Attempt, requests: readonly QueuedRequest[]): void {
+  #abort(id: BatchId, { joined, answered }: Attempt, requests: readonly QueuedRequest[], wasAlone: boolean): void {
     mark("coordinator: attempt aborted");
     this.#counts.retries += 1;
     this.#shards.finish(joined, id);
     const first = requests[0] as QueuedRequest;
     if (this.#previous === "tooSlow") first.fixedReply = TOO_SLOW;
-    if (this.#previous === "tooLarge" && requests.length === 1) first.fixedReply = tooLarge(this.#deps.batchBytesMax);
+    if (this.#previous === "tooLarge" && wasAlone) first.fixedReply = tooLarge(this.#deps.batchBytesMax);
     const replies = Array.from(answered, ([index, reply]) => [requests[index] as QueuedRequest, reply] as const);
     this.#queue.remove(replies.map(([queued]) => queued));
     for (const [{ request }, reply] of replies) request.complete(reply);

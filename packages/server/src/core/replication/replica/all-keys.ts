@@ -1,4 +1,5 @@
 import { assert, SLOT_COUNT, type Slot } from "../../base/index.ts";
+import { LISTED_LONG_KEYS_BYTES_MAX, longKeyBytesOf } from "../../execution/state-machine/index.ts";
 import type { FoundKey, KeyCursor, Keyspace, Store } from "../../storage/store/index.ts";
 
 const LAST_SLOT = (SLOT_COUNT - 1) as Slot;
@@ -11,7 +12,7 @@ const PAGE_KEYS = 10_000;
 /**
  * Reads all keys of a database page by page. The caller must apply nothing meanwhile, so that the pages are of one
  * moment. `withExpiries` says that some keys may have a TTL. `isOver` returns true when the keys are no longer needed
- * and the keyspace may be gone.
+ * and the keyspace may be gone. The result ends with the page that exceeds LISTED_LONG_KEYS_BYTES_MAX.
  */
 export function readAllKeys(
   store: Pick<Store, "keys">,
@@ -26,11 +27,13 @@ export function readAllKeys(
   const own = keyspace.database(database);
   assert(own !== undefined, "a database that has keys has a space for them");
   const all: FoundKey[] = [];
+  let longKeyBytes = 0;
   const readOn = (behind: KeyCursor): void =>
     store.keys(own, { after: behind, toSlot: LAST_SLOT, keysMax: PAGE_KEYS, withExpiries: withExpiries }, (page) => {
       if (page === undefined || isOver()) return;
       for (const key of page.keys) all.push(key);
-      if (page.complete) done(all);
+      longKeyBytes += longKeyBytesOf(page.keys);
+      if (page.complete || longKeyBytes > LISTED_LONG_KEYS_BYTES_MAX) done(all);
       else readOn(page.upTo);
     });
   readOn({ slot: 0 as Slot, key: undefined });

@@ -31,7 +31,7 @@ export class Batch implements ReplySink {
   readonly cumulativeBytes: number;
   /** The arrival time of the oldest request. */
   readonly arrivedMs: number;
-  /** Set if the entry is a part of this large write, or runs it. Only the latter entry has a request. */
+  /** The large write that this entry stages or runs. Only the entry that runs it has a request. */
   readonly largeWrite: Rerouted | undefined;
   /** The position in the log. It is 0 until the Raft core has accepted the proposal. */
   index: Index = 0 as Index;

@@ -1,4 +1,4 @@
-import { hashSlotOf, latin1, latin1Bytes, type Slot } from "../../base/index.ts";
+import { hashSlotOf, latin1, latin1Bytes, mapKeyOf, type Slot } from "../../base/index.ts";
 import type { Env } from "../../env/index.ts";
 import {
   type CommandSpec,
@@ -137,15 +137,16 @@ export class BlockedClients implements KeyWatch {
   }
 
   #keyOf({ slot, key, mark }: BlockingKey, kind: number): WaitedKey {
-    const name = `${kind} ${slot} ${key.length} ${latin1(key)}${mark === undefined ? "" : latin1(mark)}`;
+    const mapKey = mapKeyOf(latin1(key));
+    const name = `${kind} ${slot} ${key.length} ${mapKey}${mark === undefined ? "" : latin1(mark)}`;
     const known = this.#keys.get(name);
     if (known !== undefined) return known;
     const kept = { slot, key: key.slice(), mark: mark?.slice() };
     const queues = { waiters: new WaitQueue<Waiter>(), next: new WaitQueue<Waiter>() };
     const waited: WaitedKey = { ...kept, name, kind, ...queues, shares: [], shared: 0, count: 0 };
     this.#keys.set(name, waited);
-    const named = this.#named.get(latin1(key));
-    if (named === undefined) this.#named.set(latin1(key), new Set([waited]));
+    const named = this.#named.get(mapKey);
+    if (named === undefined) this.#named.set(mapKey, new Set([waited]));
     else named.add(waited);
     const hashSlot = hashSlotOf(slot);
     this.#slots.set(hashSlot, (this.#slots.get(hashSlot) ?? 0) + 1);
@@ -154,7 +155,7 @@ export class BlockedClients implements KeyWatch {
 
   #forget(waited: WaitedKey): void {
     this.#keys.delete(waited.name);
-    const name = latin1(waited.key);
+    const name = mapKeyOf(latin1(waited.key));
     const named = this.#named.get(name);
     named?.delete(waited);
     if (named?.size === 0) this.#named.delete(name);
@@ -167,7 +168,7 @@ export class BlockedClients implements KeyWatch {
   /** Allocates nothing unless a client is blocked on a key of the same slot. */
   written(slot: Slot, key: Uint8Array): void {
     if (!this.#slots.has(hashSlotOf(slot))) return;
-    for (const waited of this.#named.get(latin1(key)) ?? []) this.#written.add(waited);
+    for (const waited of this.#named.get(mapKeyOf(latin1(key))) ?? []) this.#written.add(waited);
   }
 
   allWritten(): void {

@@ -25,7 +25,7 @@ export class LargeCommands {
   readonly #client: Pick<Client, "parser" | "replies">;
   readonly #shared: Pick<SharedState, "node" | "input">;
   #reservedBytes = 0;
-  /** The large command that was started last, until the connection goes on. */
+  /** The large command that was started last. It is cleared when the connection starts its next command. */
   #running: { readonly reply: Reply | undefined } | undefined;
 
   constructor(client: Pick<Client, "parser" | "replies">, shared: Pick<SharedState, "node" | "input">) {

@@ -61,6 +61,10 @@ export class ScriptRoutes {
     return this.#routes.get(script)?.localRuns === LOCAL_RUNS_MIN;
   }
 
+  /**
+   * Records a refusal of any cause. A run that a lock has stopped might have left its shard later, so the script no
+   * longer counts as local after that either.
+   */
   refused(script: number): void {
     const route = this.#routeOf(script);
     route.localRuns = 0;

@@ -2,6 +2,7 @@ import { keySlot } from "@sherd/client/protocol";
 import {
   CHANNEL_BYTES_MAX,
   Glob,
+  keyOfMapKey,
   latin1,
   latin1Bytes,
   REPLY_BYTES_MAX,
@@ -78,7 +79,7 @@ function subscribe(pubsub: PubSub, word: string, kind: SubscriptionKind): NodeHa
 function unsubscribe(pubsub: PubSub, word: string, kind: SubscriptionKind): NodeHandler<PubSubClient> {
   const named = utf8Bytes(word);
   return (args, { subscriber }) => {
-    const names = args.length > 0 ? args.map(latin1) : [...(subscriber?.names[kind] ?? [])];
+    const names = args.length > 0 ? args.map(latin1) : Array.from(subscriber?.names[kind] ?? [], keyOfMapKey);
     const after = (name: Reply): Reply => ({
       type: "push",
       items: [bulk(named), name, integer(subscriber?.count(kind) ?? 0)],

@@ -1,5 +1,5 @@
 import { keySlot } from "@sherd/client/protocol";
-import { beforeEach, describe, expect, test } from "vitest";
+import { beforeEach, describe, expect, test, vi } from "vitest";
 import { CHANNEL_BYTES_MAX, slot, utf8Bytes } from "../../base/index.ts";
 import { REPLY_UNCOPIED_BYTES_MIN } from "../../execution/resp/reply-writer.ts";
 import { Connections } from "../connection/connections.ts";
@@ -386,3 +386,19 @@ describe("limits", () => {
     expect(it.ask("PUBSUB", "CHANNELS", "b*")).toEqual([]);
   });
 });
+
+test.each([CHANNEL_BYTES_MAX, CHANNEL_BYTES_MAX - 1])(
+  "a channel of %i bytes is indexed by a shorter string",
+  (length) => {
+    const [subscriber, other, name] = [client(), client(), "abc".padEnd(length, "de")];
+    const spies = [vi.spyOn(Map.prototype, "set"), vi.spyOn(Set.prototype, "add")];
+    all(subscriber, "SUBSCRIBE", name);
+    const keys = spies.flatMap((spy) => spy.mock.calls.map(([key]) => key));
+    vi.restoreAllMocks();
+    expect(keys.includes(name)).toBe(false);
+    expect([other.ask("PUBSUB", "CHANNELS"), other.ask("PUBSUB", "NUMSUB", name)]).toEqual([[name], [name, 1]]);
+    expect(other.ask("PUBLISH", name, "x")).toBe(1);
+    heard(subscriber);
+    expect(all(subscriber, "UNSUBSCRIBE")).toEqual([["unsubscribe", name, 0]]);
+  },
+);

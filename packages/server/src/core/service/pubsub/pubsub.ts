@@ -1,4 +1,4 @@
-import { assert, Glob, latin1, latin1Bytes } from "../../base/index.ts";
+import { assert, Glob, keyOfMapKey, latin1, latin1Bytes, mapKeyOf } from "../../base/index.ts";
 import { type ErrorReply, err } from "../../execution/commands/index.ts";
 import type { NodeApi } from "../../node/index.ts";
 import { SubscriberOutputLimits } from "./output-limits.ts";
@@ -49,6 +49,7 @@ const PATTERNS_FULL = err(
 export class PubSub {
   readonly unread: SubscriberOutputLimits;
   readonly #node: NodeApi;
+  /** Channels are indexed by `mapKeyOf`. Long patterns are too few to need that. */
   readonly #channels: Map<string, Set<Subscriber>> = new Map();
   readonly #patterns: Map<string, Pattern> = new Map();
   readonly #shardChannels: Map<string, Set<Subscriber>> = new Map();
@@ -88,13 +89,13 @@ export class PubSub {
   }
 
   /** Returns the channels that have subscribers, not counting pattern subscriptions. */
-  channels(sharded: boolean): IterableIterator<string> {
-    return (sharded ? this.#shardChannels : this.#channels).keys();
+  *channels(sharded: boolean): IterableIterator<string> {
+    for (const mapKey of (sharded ? this.#shardChannels : this.#channels).keys()) yield keyOfMapKey(mapKey);
   }
 
   /** Returns the number of subscribers of a channel, not counting pattern subscriptions. */
   subscribersOf(sharded: boolean, channel: string): number {
-    return (sharded ? this.#shardChannels : this.#channels).get(channel)?.size ?? 0;
+    return (sharded ? this.#shardChannels : this.#channels).get(mapKeyOf(channel))?.size ?? 0;
   }
 
   // --- subscriptions
@@ -109,7 +110,7 @@ export class PubSub {
     const longest = names.find((name) => name.length > keyBytesMax);
     if (longest !== undefined) return nameTooLong(longest.length, keyBytesMax);
     const own = subscriber?.names[kind];
-    const added = own === undefined ? names : names.filter((name) => !own.has(name));
+    const added = own === undefined ? names : names.filter((name) => !own.has(mapKeyOf(name)));
     if ((subscriber?.total ?? 0) + added.length > CONNECTION_SUBSCRIPTIONS_MAX) return TOO_MANY;
     if (added.reduce((bytes, name) => bytes + costOf(name), this.#bytes) > SUBSCRIPTIONS_BYTES_MAX) return NODE_FULL;
     return kind === "pattern" ? this.#refusalOfPatterns(added) : undefined;
@@ -124,27 +125,29 @@ export class PubSub {
   /** The caller must have checked the limits with `refusalOf`. */
   subscribe(subscriber: Subscriber, kind: SubscriptionKind, name: string): void {
     const own = subscriber.names[kind];
-    if (own.has(name)) return;
-    own.add(name);
+    const mapKey = mapKeyOf(name);
+    if (own.has(mapKey)) return;
+    own.add(mapKey);
     this.#bytes += costOf(name);
     this.#subscribersFor(kind, name).add(subscriber);
   }
 
   /** Does nothing if there is no such subscription. */
   unsubscribe(subscriber: Subscriber, kind: SubscriptionKind, name: string): void {
-    if (!subscriber.names[kind].delete(name)) return;
+    const mapKey = mapKeyOf(name);
+    if (!subscriber.names[kind].delete(mapKey)) return;
     this.#bytes -= costOf(name);
     if (kind === "pattern") return this.#leavePattern(subscriber, name);
     const map = kind === "channel" ? this.#channels : this.#shardChannels;
-    const subscribers = map.get(name);
+    const subscribers = map.get(mapKey);
     assert(subscribers?.delete(subscriber) === true, "a subscriber is listed under each of its subscriptions");
-    if (subscribers.size === 0) map.delete(name);
+    if (subscribers.size === 0) map.delete(mapKey);
   }
 
   /** Ends all subscriptions of a connection, on RESET or disconnect. */
   end(subscriber: Subscriber): void {
     for (const kind of KINDS) {
-      for (const name of subscriber.names[kind]) this.unsubscribe(subscriber, kind, name);
+      for (const mapKey of subscriber.names[kind]) this.unsubscribe(subscriber, kind, keyOfMapKey(mapKey));
     }
     this.unread.forget(subscriber);
   }
@@ -152,10 +155,11 @@ export class PubSub {
   #subscribersFor(kind: SubscriptionKind, name: string): Set<Subscriber> {
     if (kind === "pattern") return this.#pattern(name).subscribers;
     const map = kind === "channel" ? this.#channels : this.#shardChannels;
-    let subscribers = map.get(name);
+    const mapKey = mapKeyOf(name);
+    let subscribers = map.get(mapKey);
     if (subscribers === undefined) {
       subscribers = new Set();
-      map.set(name, subscribers);
+      map.set(mapKey, subscribers);
     }
     return subscribers;
   }
@@ -191,7 +195,7 @@ export class PubSub {
     const byName = sharded ? this.#shardChannels : this.#channels;
     if (byName.size === 0 && (sharded || this.#patterns.size === 0)) return 0;
     const name = latin1(channel);
-    const subscribers = byName.get(name);
+    const subscribers = byName.get(mapKeyOf(name));
     let own: Uint8Array | undefined;
     let received = 0;
     if (subscribers !== undefined) {

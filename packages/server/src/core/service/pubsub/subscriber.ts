@@ -40,7 +40,7 @@ const ALLOWED: ReadonlySet<string> = new Set([
 /** One connection's subscriptions. */
 export class Subscriber {
   readonly receiver: Receiver;
-  /** The subscribed names of each kind, decoded as latin1, in the order of subscription. */
+  /** The subscribed names of each kind, as `mapKeyOf` returns them, in the order of subscription. */
   readonly names: Readonly<Record<SubscriptionKind, Set<string>>> = {
     channel: new Set(),
     pattern: new Set(),

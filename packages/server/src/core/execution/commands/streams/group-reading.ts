@@ -1,4 +1,4 @@
-import { compareBytes, latin1, type Slot } from "../../../base/index.ts";
+import { compareBytes, latin1, mapKeyOf, type Slot } from "../../../base/index.ts";
 import { arg } from "../collections/arguments.ts";
 import { ReplyError, saveAll } from "../collections/collection.ts";
 import { packer } from "../collections/packer.ts";
@@ -120,11 +120,11 @@ function readGroup(context: CommandContext, slot: Slot, args: Args): Reply {
   /** The opened streams by key, because the command may name a key twice. */
   const sources = new Map<string, Source>();
   const ids = keys.map((key, at) => {
-    const known = sources.get(latin1(key));
+    const known = sources.get(mapKeyOf(latin1(key)));
     const stream = known?.stream ?? Stream.find(context, slot, key);
     const group = known?.group ?? (stream === undefined ? undefined : Group.find(stream, name));
     if (stream === undefined || group === undefined) throw new ReplyError(noGroup(key, name));
-    sources.set(latin1(key), { stream, group });
+    sources.set(mapKeyOf(latin1(key)), { stream, group });
     const sign = arg(texts, at).length === 1 ? latin1(arg(texts, at)) : "";
     if (sign === "$") throw new ReplyError(LAST_ELSEWHERE);
     const id = sign === ">" ? ID_MAX : parseId(arg(texts, at));
@@ -132,7 +132,7 @@ function readGroup(context: CommandContext, slot: Slot, args: Args): Reply {
     return compareBytes(id, ID_MAX) === 0 ? undefined : id;
   });
   const reader = new GroupReader(options, context.nowMs);
-  for (const [at, key] of keys.entries()) reader.read(key, sources.get(latin1(key)) as Source, ids[at]);
+  for (const [at, key] of keys.entries()) reader.read(key, sources.get(mapKeyOf(latin1(key))) as Source, ids[at]);
   saveAll(Array.from(sources.values(), ({ stream }) => stream.prepare()));
   return reader.batch.reply;
 }

@@ -83,11 +83,11 @@ export class ParticipantFeature implements ShardFeature<Operation>, CommandGuard
     const { context, counts, databases, limits } = this.#state;
     if (!this.mayJoin(lock.batch)) return OUTDATED;
     context.begin(limits);
-    const lists: (readonly FoundKey[])[] = [];
+    const lists: (readonly FoundKey[] | null)[] = [];
     for (const database of lock.listed) {
       const keys = context.keysOf(databases.slotIn(database, toSlot(0)));
-      if (keys === undefined) return NOT_RESIDENT;
-      lists.push(keys);
+      if (context.keysNeeded !== undefined) return NOT_RESIDENT;
+      lists.push(keys ?? null);
     }
     const held = this.#join(lock.batch);
     if (held.prepared === undefined) held.lock(lock, bytes);

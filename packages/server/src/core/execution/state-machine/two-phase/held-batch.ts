@@ -1,4 +1,4 @@
-import { ByteReader, ByteWriter, databaseOf, type Slot } from "../../../base/index.ts";
+import { ByteReader, ByteWriter, databaseOf, mapKeyOf, type Slot } from "../../../base/index.ts";
 import type { Databases } from "../databases.ts";
 import type { CommandOrigin } from "../entry.ts";
 import { LOCK_CODEC, type Lock, PREPARE_CODEC, type Prepare } from "./operations.ts";
@@ -134,7 +134,7 @@ export class HeldBatch implements LockCheck {
   }
 
   #nameOf(slot: Slot, key: Uint8Array): string {
-    return String.fromCharCode(databaseOf(slot)) + this.#latin1(key);
+    return String.fromCharCode(databaseOf(slot)) + mapKeyOf(this.#latin1(key));
   }
 
   encode(): Uint8Array {

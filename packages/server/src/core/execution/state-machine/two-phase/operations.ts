@@ -77,8 +77,8 @@ export interface LockReply {
   readonly keyCounts: readonly number[];
   /** The bytes of scripts that SCRIPT LOAD may still store. */
   readonly scriptBytesLeft: number;
-  /** The keys of each listed database that have not expired by log time. */
-  readonly lists: readonly (readonly FoundKey[])[];
+  /** The keys of each listed database that have not expired by log time, or null if too many of them are long. */
+  readonly lists: readonly (readonly FoundKey[] | null)[];
 }
 
 function writeFoundKey(out: ByteWriter, { slot, key, expiresAtMs }: FoundKey): void {
@@ -97,13 +97,16 @@ export const LOCK_REPLY_CODEC: Codec<LockReply> = codec<LockReply>(
     out.u64(logTimeMs);
     for (const count of keyCounts) out.u64(count);
     out.u64(scriptBytesLeft);
-    writeList(out, lists, (_, keys) => writeList(out, keys, writeFoundKey));
+    writeList(out, lists, (_, keys) => {
+      writeFlag(out, keys !== null);
+      if (keys !== null) writeList(out, keys, writeFoundKey);
+    });
   },
   (input) => ({
     logTimeMs: input.u64(),
     keyCounts: Array.from({ length: DATABASES }, () => input.u64()),
     scriptBytesLeft: input.u64(),
-    lists: readList(input, () => readList(input, readFoundKey)),
+    lists: readList(input, () => (readFlag(input) ? readList(input, readFoundKey) : null)),
   }),
 );
 

@@ -16,6 +16,8 @@ import { keyClass, keyspaceStart, RowClass } from "../../../storage/store/layout
 import { World } from "../../../storage/store/testing/world.ts";
 
 const CACHE_BYTES = 8 * 1024 * 1024;
+/** A block of this size holds a row with the longest key. */
+const BLOCK_WORDS = 8_192;
 
 /** A shard's state machine on a store of its own, without Raft. Every command is an entry. */
 export class TestShard {
@@ -37,7 +39,7 @@ export class TestShard {
   }
 
   #open(): void {
-    const store = this.world.open(CACHE_BYTES);
+    const store = this.world.open(CACHE_BYTES, undefined, { blockWords: BLOCK_WORDS });
     const system = initialSystemRows([replicaId(1)]);
     const keyspace =
       store.keyspaces[0] ??

@@ -58,7 +58,7 @@ export class RowArena {
 
   constructor(arena: Arena) {
     this.#arena = arena;
-    // Tests use small blocks, which must still hold a row with the longest key.
+    // Tests use small blocks, in which short payloads must stay inline too.
     this.externalBytesMin = Math.max(1_024, arena.words * 4 * EXTERNAL_SHARE);
   }
 
