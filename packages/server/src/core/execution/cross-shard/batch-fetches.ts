@@ -83,6 +83,7 @@ export class BatchFetches {
     const { cache } = this.#deps;
     const wasConfirmed = entry.confirmedIn === this.#attempt;
     const isChanged = row !== undefined && (row?.version ?? 0) !== entry.version;
+    if (isChanged && entry.isGuess) this.#batch.noteWrongGuess(entry.firstUser);
     entry.confirmedIn = this.#attempt;
     entry.isGuess = false;
     if (row !== undefined) {

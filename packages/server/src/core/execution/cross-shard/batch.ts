@@ -20,8 +20,13 @@ const SLICE_MS = 20;
 export const CROSS_SHARD_WRITE_BYTES_MAX: number = 256 * MIB;
 /** Rows that a batch writes have versions from here on, which no shard reaches. WATCH thus sees every such write. */
 const FIRST_BATCH_VERSION: number = 2 ** 52;
-/** A request that has run this often stops assuming that unknown keys are absent, because that has misled it. */
-const GUESSING_RUNS_MAX = 4;
+/** A request stops assuming that unknown keys are absent when that has misled this many of its runs. */
+const MISLED_RUNS_MAX = 4;
+/**
+ * In each pass, a script may look for twice as many missing rows as in the previous one, up to this factor. Every pass
+ * starts the script again, so with a fixed number its total time would be quadratic.
+ */
+const LOOKAHEAD_MAX = 128;
 
 const WRITES_TOO_LARGE = err(
   `a request over several shards may write ${CROSS_SHARD_WRITE_BYTES_MAX} bytes, including its reply; nothing was done. Give its keys one hash tag, or write less at once.`,
@@ -72,9 +77,12 @@ export class Batch {
   readonly #running: RunningRequest = new RunningRequest();
   readonly #engine: ShardScripts;
   readonly #savepoints: Savepoint[] = [];
-  /** How often each request has run as the first one that is not valid. */
-  readonly #runs: number[] = [];
+  /** How often each request has run again, as the first one that is not valid, because it had guessed wrongly. */
+  readonly #misledRuns: number[] = [];
+  /** The requests that have guessed wrongly in the last pass. */
+  readonly #misled: Set<number> = new Set();
   #replyBytes = 0;
+  #lookahead = 1;
 
   constructor(deps: BatchDependencies, requests: readonly BatchRequest[], timeMs: number) {
     const shared = { ...deps, running: this.#running, undo: this.#undo };
@@ -97,6 +105,11 @@ export class Batch {
     this.valid = Math.min(this.valid, index);
   }
 
+  /** A key exists that the request has assumed to be absent. */
+  noteWrongGuess(index: number): void {
+    this.#misled.add(index);
+  }
+
   /**
    * Runs the requests from the first one that is not valid, and drops those that it has not begun after `passMs`. It
    * yields whenever the caller should let other work run.
@@ -107,20 +120,22 @@ export class Batch {
     let pauseAtMs = env.monotonicMs() + SLICE_MS;
     const first = this.valid;
     this.#rollBackTo(first);
-    this.#runs[first] = (this.#runs[first] ?? 0) + 1;
+    if (this.#misled.has(first)) this.#misledRuns[first] = (this.#misledRuns[first] ?? 0) + 1;
+    this.#misled.clear();
     this.valid = this.requests.length;
     for (let index = first; index < this.requests.length; index += 1) {
       if (env.monotonicMs() >= pauseAtMs) {
         yield;
         pauseAtMs = env.monotonicMs() + SLICE_MS;
       }
-      this.#running.mayGuess = (this.#runs[index] ?? 0) <= GUESSING_RUNS_MAX;
+      this.#running.mayGuess = (this.#misledRuns[index] ?? 0) < MISLED_RUNS_MAX;
       this.results.push(this.#runRequest(index));
       const isFull = this.rows.writtenBytes + this.#replyBytes >= BATCH_BYTES_TARGET || env.monotonicMs() >= untilMs;
       // The versions that WATCH compares do not show a swap before the shards have applied it.
       if (isFull || this.context.swaps.length > 0) this.requests.length = index + 1;
     }
     this.invalidateFrom(this.requests.length);
+    this.#lookahead = Math.min(2 * this.#lookahead, LOOKAHEAD_MAX);
   }
 
   /** Drops the requests that are not valid, except the first request. */
@@ -188,7 +203,7 @@ export class Batch {
     context.version = this.#running.version;
     context.seed = seed | 0;
     context.begin(this.#deps.limits);
-    this.#engine.begin(false);
+    this.#engine.begin(false, this.#lookahead);
     return spec.run(context, inAnySlots(slot), args);
   }
 

@@ -85,6 +85,8 @@ export interface Run {
   readonly readOnly: boolean;
   /** True if the script runs as a read, outside the log. */
   readonly isRead: boolean;
+  /** The factor for the limits of a speculative run. */
+  readonly lookahead: number;
   /** The user whose ACL rules apply, or undefined if the script is unrestricted. */
   readonly user: User | undefined;
   readonly instance: LuaInstance;
@@ -216,13 +218,13 @@ export class Calls implements Commands {
   }
 
   #miss(standIn: Reply = NIL): Reply {
-    const { instance, context } = this.#run;
+    const { instance, context, lookahead } = this.#run;
     // Abandon the run if it has exceeded a limit or has found enough missing rows for one fetch.
     this.missed += 1;
-    if (!context.charge(0) || this.missed >= SPECULATIVE_ROWS_MAX) throw ABANDONED;
-    if (this.missed === 1 && this.#budget > SPECULATIVE_INSTRUCTIONS_MAX) {
-      this.#budget = SPECULATIVE_INSTRUCTIONS_MAX;
-      instance.budget = SPECULATIVE_INSTRUCTIONS_MAX;
+    if (!context.charge(0) || this.missed >= lookahead * SPECULATIVE_ROWS_MAX) throw ABANDONED;
+    if (this.missed === 1 && this.#budget > lookahead * SPECULATIVE_INSTRUCTIONS_MAX) {
+      this.#budget = lookahead * SPECULATIVE_INSTRUCTIONS_MAX;
+      instance.budget = this.#budget;
     }
     return standIn;
   }

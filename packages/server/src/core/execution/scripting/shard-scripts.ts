@@ -83,6 +83,7 @@ export class ShardScripts implements Scripts {
   readonly #calls: Calls = new Calls();
   /** True if the command is a read outside the log. A read may use scripts that are not in the replicated state. */
   #isRead = false;
+  #lookahead = 1;
   /** The scripts and side effects that are committed together with the command. */
   #used: Used[] = [];
   #effects: Effect[] = [];
@@ -107,9 +108,10 @@ export class ShardScripts implements Scripts {
     return engine.at(level).compile(text, meter);
   }
 
-  /** Must be called when a command starts or restarts. */
-  begin(isRead: boolean): void {
+  /** Must be called when a command starts or restarts. `lookahead` multiplies the limits of speculative runs. */
+  begin(isRead: boolean, lookahead = 1): void {
     this.#isRead = isRead;
+    this.#lookahead = lookahead;
     if (this.#runs === 0) return;
     this.#runs = 0;
     this.#used = [];
@@ -190,6 +192,7 @@ export class ShardScripts implements Scripts {
         shardOf: this.#lua().shardOf,
         readOnly,
         isRead: this.#isRead,
+        lookahead: this.#lookahead,
         user: this.#userOf(call.rules),
         instance,
         trace,
