@@ -9,9 +9,6 @@ import type { CachedKey } from "./row-cache.ts";
 /** The keys of one fetch, and the pages of one key in it. They bound the time for which a fetch occupies a shard. */
 const FETCH_KEYS_MAX = 4_096;
 const FETCH_PAGES_MAX = 1_024;
-/** From this round on, a value that misses pages also gets PREFETCH_PAGES_PER_ROUND times the round's number. */
-const PREFETCH_FROM_ROUND = 4;
-const PREFETCH_PAGES_PER_ROUND = 16;
 
 /** One fetch from one shard. */
 export interface ShardFetch {
@@ -39,11 +36,10 @@ export class BatchFetches {
   /** Call this after each pass. Rounds are counted from 1. */
   beginRound(round: number): void {
     this.#open = new Map(this.#deps.shards.all.map((group) => [group, []]));
-    for (const entry of this.#batch.rows.used) {
-      if (!this.#isWanted(entry)) continue;
-      if (round >= PREFETCH_FROM_ROUND) prefetchPages(entry, round * PREFETCH_PAGES_PER_ROUND);
-      this.#open.get(entry.group)?.push(entry);
-    }
+    const { cache, cacheBytesMax } = this.#deps;
+    const wanted = this.#batch.rows.used.filter((entry) => this.#isWanted(entry));
+    prefetchPages(wanted, round, cacheBytesMax - cache.bytes);
+    for (const entry of wanted) this.#open.get(entry.group)?.push(entry);
   }
 
   #isWanted({ confirmedIn, needsValue, hasValue, wantedPages }: CachedKey): boolean {

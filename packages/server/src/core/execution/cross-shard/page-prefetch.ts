@@ -2,11 +2,29 @@ import { pagesBelow, valuePages } from "../../storage/btree/index.ts";
 import { hasPayload } from "../state-machine/index.ts";
 import type { CachedKey } from "./row-cache.ts";
 
+const FIRST_ROUND = 4;
+/** A value gets at least this many further pages, times the number of the round. */
+const PAGES_PER_ROUND_MIN = 16;
+/** Beyond those, a round may fill this share of the batch's free memory. */
+const FREE_MEMORY_SHARE = 1 / 8;
+const PAGE_BYTES_MIN = 4_096;
+
 /**
- * Adds up to `count` pages that are not cached to those that are wanted of a value, breadth first. Some commands find
- * only one missing page in each run. With a `count` that grows with the rounds, they do not need a round for each.
+ * Asks for further pages of the values that miss some. Some commands find only one missing page in each run. The number
+ * of pages doubles with each round while there is memory, so that they need a logarithmic number of rounds.
  */
-export function prefetchPages({ row, pages, wantedPages }: CachedKey, count: number): void {
+export function prefetchPages(entries: readonly CachedKey[], round: number, freeBytes: number): void {
+  if (round < FIRST_ROUND) return;
+  const missing = entries.filter(({ wantedPages }) => wantedPages !== undefined);
+  for (const entry of missing) {
+    const pageBytes = Math.max(PAGE_BYTES_MIN, entry.bytes / (entry.pages?.size || 1));
+    const fitting = (freeBytes * FREE_MEMORY_SHARE) / missing.length / pageBytes;
+    addWantedPages(entry, Math.max(round * PAGES_PER_ROUND_MIN, Math.min(2 ** (round + 2), fitting)));
+  }
+}
+
+/** Adds up to `count` pages that are not cached to those that are wanted of a value, breadth first. */
+function addWantedPages({ row, pages, wantedPages }: CachedKey, count: number): void {
   if (row === null || !hasPayload(row) || wantedPages === undefined) return;
   const wantedMax = wantedPages.size + count;
   const queue = valuePages(row.payload);

@@ -23,7 +23,7 @@ const PASS_MS_MIN = 20;
 const PASS_MS_MAX = 500;
 
 const TOO_SLOW = err(
-  `the request kept finding further keys on other shards for ${REQUEST_ROUNDS_MS_MAX} ms; nothing was done. Name the keys in KEYS, or give them one hash tag.`,
+  `the request kept finding further keys or elements on other shards for ${REQUEST_ROUNDS_MS_MAX} ms; nothing was done. Give its keys one hash tag, or read less at once.`,
 );
 const tooLarge = (bytes: number): ReturnType<typeof err> =>
   err(

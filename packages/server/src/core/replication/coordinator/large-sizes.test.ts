@@ -51,3 +51,14 @@ test("requests whose rows exceed the cache are not fetched again for every batch
   expect(replies).toBe(count);
   expect(fetchedBytes / (count * 2 * MIB)).toBeLessThan(4);
 });
+
+test("a command that finds one missing page per run needs few rounds for a thousand pages", () => {
+  const cluster = new TestCluster(2);
+  for (let from = 0; from < 20_000; from += 5_000) {
+    const members = Array.from({ length: 5_000 }, (_, at) => ["1", `${from + at}`.padEnd(200, "m")]);
+    cluster.direct(["zadd", "a", ...members.flat()]);
+  }
+  cluster.direct("sadd b other");
+  expect(cluster.run("zunionstore c 2 a b")).toBe("20001");
+  expect(cluster.coordinator.counts.rounds).toBeLessThan(13);
+});
