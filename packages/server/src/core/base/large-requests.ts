@@ -43,3 +43,6 @@ export const isLargeRequest = (args: readonly Uint8Array[], { wholeBytesMax }: L
  * of very short arguments, each of which costs far more than its bytes.
  */
 export const handlingWorkOf = (requestBytes: number): number => 32 * requestBytes;
+
+/** Estimates the work of one step of two-phase commit on this many keys, for `WorkMeter`. */
+export const batchWorkOf = (keys: number): number => 4_096 * keys;

@@ -36,6 +36,7 @@ const withoutMarker = (row: Row | null): Row | null =>
 /** Divides a complete batch among the shards. A shard that was only read is a participant too. */
 export function partsOf({ shards }: Pick<BatchDependencies, "shards">, batch: Batch): Map<GroupId, ShardPart> {
   const { rows, requests, results, context } = batch;
+  batch.reportWork();
   const builders = new Map(shards.all.map((group) => [group, new PartBuilder()]));
   const at = (group: GroupId): PartBuilder => builders.get(group) as PartBuilder;
   for (const { group, slot, key, version } of rows.used) at(group).reads.push({ slot, key, version });
@@ -76,6 +77,7 @@ export function cacheWrites({ cache }: Pick<BatchDependencies, "cache">, batch: 
     cache.shrink(0);
     return byShard;
   }
+  batch.reportWork();
   // A value may have moved to another key, so all pages are found before any row is replaced.
   const written = Array.from(rows.written, ([entry, row]) => ({ entry, row, pages: pagesOf(batch, entry, row) }));
   for (const { entry, row, pages } of written) {

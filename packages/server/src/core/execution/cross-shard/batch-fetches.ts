@@ -36,6 +36,7 @@ export class BatchFetches {
   /** Call this after each pass. Rounds are counted from 1. */
   beginRound(round: number): void {
     this.#open = new Map(this.#deps.shards.all.map((group) => [group, []]));
+    this.#batch.reportWork();
     const { cache, cacheBytesMax } = this.#deps;
     const wanted = this.#batch.rows.used.filter((entry) => this.#isWanted(entry));
     prefetchPages(wanted, round, cacheBytesMax - cache.bytes);

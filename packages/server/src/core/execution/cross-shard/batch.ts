@@ -1,4 +1,4 @@
-import { assert, type GroupId, inAnySlots, mark } from "../../base/index.ts";
+import { assert, batchWorkOf, type GroupId, inAnySlots, mark } from "../../base/index.ts";
 import type { Env } from "../../env/index.ts";
 import { type ErrorReply, err, errorReply, isWrite, NOT_RESIDENT, type Reply, replyBytes } from "../commands/index.ts";
 import { type Effect, type ScriptDependencies, ShardScripts } from "../scripting/index.ts";
@@ -145,8 +145,14 @@ export class Batch {
     this.requests.length = Math.max(this.valid, 1);
   }
 
+  /** Call this before visiting all keys of the batch, so that other nodes do not take this one for failed meanwhile. */
+  reportWork(): void {
+    this.context.meter.add(batchWorkOf(this.rows.used.length + this.rows.written.size));
+  }
+
   /** Must be called when the batch is over, whatever its outcome. */
   close(): void {
+    this.reportWork();
     for (const entry of this.rows.used) this.#deps.cache.markUsed(entry);
     this.rows.forgetUsesFrom(0);
   }

@@ -1,5 +1,6 @@
 import { expect, test, vi } from "vitest";
-import { KEY_BYTES_MAX } from "../../base/index.ts";
+import { batchWorkOf, KEY_BYTES_MAX } from "../../base/index.ts";
+import { WorkMeter } from "../../execution/admission/index.ts";
 import { FETCH, LISTED_LONG_KEYS_BYTES_MAX } from "../../execution/state-machine/index.ts";
 import { type Parsed, parse, TestCluster } from "./testing/cluster.ts";
 
@@ -61,4 +62,32 @@ test("a command that finds one missing page per run needs few rounds for a thous
   cluster.direct("sadd b other");
   expect(cluster.run("zunionstore c 2 a b")).toBe("20001");
   expect(cluster.coordinator.counts.rounds).toBeLessThan(13);
+});
+
+// A node that works for long without reporting it sends no busy notice, and its shards elect other leaders.
+test("each step of two-phase commit announces its work on many keys before it begins", () => {
+  const [cluster, keys] = [new TestCluster(1), 1_000];
+  const add = vi.spyOn(WorkMeter.prototype, "add");
+  const announces = (step: () => void): boolean => {
+    add.mockClear();
+    step();
+    return add.mock.calls.some(([bytes]) => bytes >= batchWorkOf(keys));
+  };
+  const pairs = Array.from({ length: keys }, (_, number) => [`k${number}`, "v"]);
+  cluster.submit(parse(["mset", ...pairs.flat()]) as Parsed, () => undefined);
+  const steps: string[] = [];
+  while (cluster.direct("get k0") !== '"v"') {
+    const isAnnounced = announces(() => cluster.work());
+    const name = cluster.messages[0]?.request.spec.name;
+    if (isAnnounced) steps.push(`send ${name}`);
+    if (announces(() => cluster.deliver())) steps.push(`apply ${name}`);
+  }
+  vi.restoreAllMocks();
+  expect(steps).toEqual([
+    "send batch.fetch",
+    "send batch.prepare",
+    "apply batch.prepare",
+    "send batch.finish",
+    "apply batch.finish",
+  ]);
 });

@@ -1,4 +1,4 @@
-import { DATABASES, mark, slot as toSlot } from "../../../base/index.ts";
+import { batchWorkOf, DATABASES, handlingWorkOf, mark, slot as toSlot } from "../../../base/index.ts";
 import type { FoundKey } from "../../../storage/store/index.ts";
 import { bulk, errorReply, NEEDS_COORDINATOR, NOT_RESIDENT, type Reply } from "../../commands/index.ts";
 import type { CommandState } from "../command-state.ts";
@@ -58,6 +58,7 @@ export class ParticipantFeature implements ShardFeature<Operation>, CommandGuard
 
   #onPrepare({ args }: CommandView): Result {
     const bytes = (args[0] as Uint8Array).slice();
+    this.#state.context.meter.add(handlingWorkOf(bytes.length));
     return withDecoded(PREPARE_CODEC, bytes, (prepare) => this.prepare(prepare, bytes));
   }
 
@@ -99,6 +100,7 @@ export class ParticipantFeature implements ShardFeature<Operation>, CommandGuard
   prepare(prepare: Prepare, bytes: Uint8Array): Result {
     if (!this.mayJoin(prepare.batch)) return NO;
     if (this.#state.participant.held?.prepared !== undefined) return YES;
+    this.#state.context.meter.add(batchWorkOf(prepare.reads.length));
     const isUnchanged = this.areUnchanged(prepare.reads);
     if (isUnchanged === undefined) return NOT_RESIDENT;
     if (!isUnchanged || this.mayHaveExpired(prepare)) {
@@ -118,6 +120,7 @@ export class ParticipantFeature implements ShardFeature<Operation>, CommandGuard
       if (held.prepared !== undefined && compareBatchIds(held.id, committed) === 0) {
         const { changes } = held.prepared;
         context.begin(limits);
+        context.meter.add(batchWorkOf(changes.rows.length));
         if (!applyChanges(this.#state, changes, place)) return NOT_RESIDENT;
         for (const reply of changes.replies) this.#sessions.recordForClient(reply);
         participant.applied = held.id;
