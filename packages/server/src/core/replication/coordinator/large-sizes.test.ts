@@ -50,7 +50,7 @@ test("requests whose rows exceed the cache are not fetched again for every batch
   }
   cluster.settle();
   expect(replies).toBe(count);
-  expect(fetchedBytes / (count * 2 * MIB)).toBeLessThan(4);
+  expect(fetchedBytes / (count * 2 * MIB)).toBeLessThan(2.5);
 });
 
 test("a command that finds one missing page per run needs few rounds for a thousand pages", () => {
