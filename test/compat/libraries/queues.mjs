@@ -46,7 +46,7 @@ export async function shareBullMQ(options) {
 /** `drain()` deletes all waiting jobs in one script, and each job is a key. */
 export async function drainBullMQ(options) {
   const queue = new Queue("backlog", options);
-  for (const _ of range(20)) await queue.addBulk(jobsOf(1_000));
+  for (const _ of range(100)) await queue.addBulk(jobsOf(200));
   assert.equal(await queue.getWaitingCount(), 20_000);
   await queue.drain();
   assert.equal(await queue.getWaitingCount(), 0);
