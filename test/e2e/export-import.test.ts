@@ -103,7 +103,7 @@ test.skipIf(redisVersion() === undefined)(
       ["XPENDING", key, key === "stream" ? "group" : "one", "-", "+", "9"],
       ["XINFO", "GROUPS", key],
     ]);
-    const streamOf = (at: RespConnection): Promise<unknown> => Promise.all(looks.map((words) => at.call(words)));
+    const streamOf = (at: RespConnection): Promise<unknown> => Promise.all(looks.map((argv) => at.call(argv)));
     const stream = await streamOf(connection);
     await connection.call(["SET", "longer", Buffer.alloc(VALUE_BYTES_MAX + 1)]);
 

@@ -8,7 +8,10 @@ const CACHE_MIB = 8;
 const MIB = 1 << 20;
 /** This many values far exceed the size of the cache. */
 const COUNT = 100;
-/** The memory limit: the cache, the values with their changed copies, and two engine reads of values whose lengths are unknown. */
+/**
+ * The memory limit: the cache, the values with their changed copies, and two engine reads of values whose lengths are
+ * unknown.
+ */
 const BYTES_MAX = (CACHE_MIB + 16 + 2 * COUNT) * MIB;
 const KEYS = Array.from({ length: COUNT }, (_, n) => `{large}${n}`);
 

@@ -36,7 +36,9 @@ export interface Profile {
   readonly repeaters: number;
   /** The run has the workloads over several shards. */
   readonly transactions: boolean;
-  /** If the run has those workloads, its cluster starts at the newest format level. They wait for any upgrade to end. */
+  /**
+   * If the run has those workloads, its cluster starts at the newest format level. They wait for any upgrade to end.
+   */
   readonly startsNew: boolean;
   readonly hotKeys: number;
   readonly wideKeys: number;
@@ -131,7 +133,10 @@ function keepOutside(random: Random, profile: Profile): Profile {
   return { ...profile, sizes };
 }
 
-/** Draws sizes at which the clients' values are stored in pages. Reading one then needs more rows than the tiny limits allow. */
+/**
+ * Draws sizes at which the clients' values are stored in pages. Reading one then needs more rows than the tiny limits
+ * allow.
+ */
 const drawPaging = (random: Random): Paging => ({
   rowBytesMax: random.pick([128, 512, 1_024]),
   editedRowBytesMax: random.pick([8, 64]),

@@ -93,8 +93,8 @@ export class Supervision {
   }
 
   /**
-   * The supervisor must call this every `WATCH_MS`. `cpuTicks` reads the CPU time of the node's main thread. A node that
-   * is computing gets as long as a starting one, because it would run a long command again after every restart.
+   * The supervisor must call this every `WATCH_MS`. `cpuTicks` reads the CPU time of the node's main thread. A node
+   * that is computing gets as long as a starting one, because it would run a long command again after every restart.
    */
   poll(cpuTicks: () => number | undefined = () => undefined): Action[] {
     if (this.#killed || this.#state === "refused" || this.#state === "stopped") return [];

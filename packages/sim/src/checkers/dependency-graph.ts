@@ -28,7 +28,9 @@ export class DependencyGraph<Item extends { readonly began: number }> {
     return this.#vertices.get(item) as Vertex<Item>;
   }
 
-  /** Orders each item after all that ended before it began. A chain of points in time keeps the number of edges linear. */
+  /**
+   * Orders each item after all that ended before it began. A chain of points in time keeps the number of edges linear.
+   */
   addRealTimeOrder(endOf: (item: Item) => number | undefined): void {
     const events = [...this.#vertices].flatMap(([item, vertex]) => {
       const [start, ended] = [{ moment: item.began, vertex, isEnd: false }, endOf(item)];

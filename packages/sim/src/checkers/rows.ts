@@ -105,7 +105,9 @@ export class AppliedRows {
     this.record(group, place, changes);
   }
 
-  /** Records the changes of one position. Those of a cross-shard batch are known before earlier commands are applied. */
+  /**
+   * Records the changes of one position. Those of a cross-shard batch are known before earlier commands are applied.
+   */
   record(group: GroupId, place: Place, changes: readonly RowChange[]): void {
     let keys = this.#versions.get(group);
     if (keys === undefined) {
@@ -131,7 +133,10 @@ export class AppliedRows {
     this.#unknown.add(group);
   }
 
-  /** Returns the position of the last FLUSHALL or FLUSHDB of the row's database before `end`, or 0. A flush that may have been refused counts only if the row is gone. */
+  /**
+   * Returns the position of the last FLUSHALL or FLUSHDB of the row's database before `end`, or 0. A flush that may
+   * have been refused counts only if the row is gone.
+   */
   #flushedBefore(end: Place, group: GroupId, name: string, isGone: boolean): Place {
     const own = databaseOf(Number.parseInt(name, 10) as Slot);
     const isOf = ({ place, database = own, mayBeRefused = false }: Flush): boolean =>

@@ -45,8 +45,8 @@ const INVARIANT = "strict serializability";
 
 /**
  * Checks that a history of transactions on append-only lists is strictly serializable, by the method of Elle (Kingsbury
- * and Alvaro, 2020). A read shows the order of all earlier appends to its list, so the dependencies between transactions
- * follow without a search, and the history is valid exactly if they have no cycle.
+ * and Alvaro, 2020). A read shows the order of all earlier appends to its list, so the dependencies between
+ * transactions follow without a search, and the history is valid exactly if they have no cycle.
  *
  * A transaction with an unknown outcome has committed if a read has seen one of its elements, and is ignored otherwise.
  */

@@ -71,7 +71,9 @@ interface Group {
   readonly referred: Set<number>;
   /** Where each number of a client's session has run. */
   readonly places: Map<string, Place>;
-  /** A batch of the coordinator has used clients' sessions here, which changes them in ways that the log does not show. */
+  /**
+   * A batch of the coordinator has used clients' sessions here, which changes them in ways that the log does not show.
+   */
   sharesSessions: boolean;
   /** The index at which each command took effect, by session and sequence number. */
   readonly firstIndexes: Map<string, number>;

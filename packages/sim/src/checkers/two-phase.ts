@@ -27,16 +27,17 @@ const nameOf = ({ term, counter }: BatchId): string => `${term}.${counter}`;
 const broken = (detail: string): Violation => new Violation("a batch commits in all its shards or in none", detail);
 
 /**
- * A model of two-phase commit that reads only the committed entries of all groups. A shard must apply exactly the batches
- * that have a commit record. The model does not know the votes, because validating them is the clients' histories' job.
+ * A model of two-phase commit that reads only the committed entries of all groups. A shard must apply exactly the
+ * batches that have a commit record. The model does not know the votes, because validating them is the clients'
+ * histories' job.
  */
 export class TwoPhaseModel {
   readonly #shards: Map<GroupId, Shard> = new Map();
   readonly #decided: Set<string> = new Set();
 
   /**
-   * Takes each committed command once, in log order. `term` is that of its entry. For a `finish` that applies a batch, it
-   * returns that batch's changes.
+   * Takes each committed command once, in log order. `term` is that of its entry. For a `finish` that applies a batch,
+   * it returns that batch's changes.
    */
   committed(group: GroupId, term: number, { opcode, args }: CommandView): ShardChanges | undefined {
     const bytes = args[0] as Uint8Array;
@@ -95,7 +96,9 @@ export class TwoPhaseModel {
   }
 }
 
-/** The rows that a batch writes at `place`. `databases` maps the clients' numbers of databases to those of the store. */
+/**
+ * The rows that a batch writes at `place`. `databases` maps the clients' numbers of databases to those of the store.
+ */
 export const rowsOf = ({ rows }: ShardChanges, place: Place, databases: readonly number[]): RowChange[] =>
   rows.map(({ slot, key, row }) => ({
     slot: inDatabase(databases[databaseOf(slot)] as number, hashSlotOf(slot)),

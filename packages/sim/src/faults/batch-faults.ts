@@ -9,7 +9,9 @@ import { drawAwayMs, type Fault, type FaultContext, fault } from "./fault.ts";
 import { separate } from "./network-faults.ts";
 import { crash } from "./process-faults.ts";
 
-/** The steps of a cross-shard batch. `decide` begins when a shard has voted, and the others when their message is sent. */
+/**
+ * The steps of a cross-shard batch. `decide` begins when a shard has voted, and the others when their message is sent.
+ */
 const STEPS = ["lock", "fetch", "prepare", "decide", "finish"] as const;
 type Step = (typeof STEPS)[number];
 
@@ -96,7 +98,9 @@ type StepListener = (step: Step, group: GroupId) => void;
 
 const listeners = new WeakMap<Node, StepListener[]>();
 
-/** Returns the listeners to the steps that the node takes as the coordinator. The first call wraps the node's router. */
+/**
+ * Returns the listeners to the steps that the node takes as the coordinator. The first call wraps the node's router.
+ */
 function listenersOf(node: Node): StepListener[] {
   const known = listeners.get(node);
   if (known !== undefined) return known;

@@ -91,8 +91,8 @@ export const show = (request: Request): string =>
   request.map((command) => command.map((word) => word.slice(0, 40).replaceAll("\n", " ")).join(" ")).join("; ");
 
 /**
- * Watches the keys, and then sends `reads`. Returns their replies, or undefined if any of this has failed. After success,
- * the caller must continue with an EXEC.
+ * Watches the keys, and then sends `reads`. Returns their replies, or undefined if any of this has failed. After
+ * success, the caller must continue with an EXEC.
  */
 export function* watchAndRead(
   options: WorkloadOptions,

@@ -40,7 +40,9 @@ export class ListAppend {
     this.#options = options;
   }
 
-  /** Sends a pipeline of commands, transactions and scripts. `isOrdered` is the connection's option `ordered-pipelines`. */
+  /**
+   * Sends a pipeline of commands, transactions and scripts. `isOrdered` is the connection's option `ordered-pipelines`.
+   */
   *pipeline(client: string, random: Random, isOrdered: boolean): Program {
     const transactions: ListTransaction[] = [];
     const requests = Array.from({ length: random.chance(0.5) ? 1 : 1 + random.below(PIPELINE_MAX) }, () => {

@@ -17,7 +17,9 @@ const MOVE_PROBABILITY = 0.1;
 /** The time between two pipelines of one piece of work, and before another attempt to connect. */
 const PAUSE_MS = [0, 20] as const;
 const CONNECT_AGAIN_MS = 200;
-/** After the faults, a client must get its next reply within this time, and the final reads must end within twice this. */
+/**
+ * After the faults, a client must get its next reply within this time, and the final reads must end within twice this.
+ */
 const LIVENESS_MS = 30_000;
 
 export interface TransactionOptions {

@@ -20,7 +20,8 @@ async function send(port: number, { target }: AttackContext, bytes: Uint8Array, 
 /** Builds a valid pipeline of random commands, on keys that the bystanders do not use. */
 function pipeline(random: Random): Buffer {
   const key = (): string => `hostile:${random.below(50)}`;
-  // Most offsets are beyond the limit. Valid ones are small, or every GET of the key would return hundreds of megabytes.
+  // Most offsets are beyond the limit. Valid ones are small, or every GET of the key would return hundreds of
+  // megabytes.
   const offset = (): number => (random.chance(0.1) ? random.below(65_536) : 2 ** 32 + random.u32());
   const commands: (() => (string | Uint8Array)[])[] = [
     () => ["SET", key(), randomBytes(random, random.below(200))],

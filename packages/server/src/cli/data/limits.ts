@@ -4,7 +4,9 @@ const KIB = 1024;
 const MIB = 1024 * KIB;
 
 // --- memory
-/** Values in flight from a store, and as much again to a store. As JSON text they briefly take up to four times that. */
+/**
+ * Values in flight from a store, and as much again to a store. As JSON text they briefly take up to four times that.
+ */
 export const IN_FLIGHT_BYTES_MAX: number = 32 * MIB;
 /** What a key costs beyond its value. This overestimate keeps the number of keys in flight at 4,096 or fewer. */
 export const KEY_COST_BYTES: number = 8 * KIB;
@@ -12,13 +14,20 @@ export const KEY_COST_BYTES: number = 8 * KIB;
 export const PART_COST_BYTES = 64;
 /** A large value is handled in chunks of this cost. A larger member is a chunk by itself. */
 export const CHUNK_BYTES: number = 1 * MIB;
-/** A value of up to this cost stays in memory and is one line of an export. The rest of a larger one goes to a temporary file. */
+/**
+ * A value of up to this cost stays in memory and is one line of an export. The rest of a larger one goes to a temporary
+ * file.
+ */
 export const UNSPOOLED_BYTES_MAX: number = 8 * MIB;
-/** Words of one stream entry, or of the groups in which it is pending: with more, its line could exceed LINE_BYTES_MAX. */
+/**
+ * Words of one stream entry, or of the groups in which it is pending: with more, its line could exceed LINE_BYTES_MAX.
+ */
 export const ITEM_PARTS_MAX = 1_000_000;
 
 // --- reading
-/** Longer strings are read one by one, so that the size of a batch is bounded before anything is known about its keys. */
+/**
+ * Longer strings are read one by one, so that the size of a batch is bounded before anything is known about its keys.
+ */
 export const SHORT_VALUE_BYTES_MAX: number = 16 * KIB;
 /** Keys that are read in one transaction. More of them gain no speed. */
 export const BATCH_KEYS_MAX = 64;
@@ -64,7 +73,9 @@ export const STAGING_ATTEMPTS_MAX = 3;
 // --- connections
 /** Commands in flight that the client accepts: at most four for each of 4,096 keys, plus those around transactions. */
 export const COMMANDS_MAX = 65_536;
-/** The client retries a refused command by itself for this long. After that the user is told what the command waits for. */
+/**
+ * The client retries a refused command by itself for this long. After that the user is told what the command waits for.
+ */
 export const QUIET_RETRY_MS = 1_000;
 /** The pause before a retry. */
 export const RETRY_DELAY_MS = 100;
@@ -74,7 +85,9 @@ export const SILENCE_MS = 3_000;
 export const OUTAGE_CHECK_MS = 100;
 /** While a store is unavailable, the notice about it is repeated at this interval. */
 export const NOTICE_INTERVAL_MS = 15_000;
-/** Time to find out whether a node is reachable at the address that the cluster announces, also when its host is busy. */
+/**
+ * Time to find out whether a node is reachable at the address that the cluster announces, also when its host is busy.
+ */
 export const REACH_TIMEOUT_MS = 3_000;
 
 // --- reports

@@ -15,8 +15,9 @@ import {
 } from "./value.ts";
 
 /*
- * The lines of an export file, which docs/run/data.md describes. A file is a sequence of sections, each from a header to a footer.
- * A section has the lowest version that can express it, so an older sherd reads what it can and refuses the rest.
+ * The lines of an export file, which docs/run/data.md describes. A file is a sequence of sections, each from a header
+ * to a footer. A section has the lowest version that can express it, so an older sherd reads what it can and refuses
+ * the rest.
  */
 
 const FORMAT = "sherd-export";

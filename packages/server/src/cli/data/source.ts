@@ -95,14 +95,17 @@ export class Source {
     return { replies, exists: expiry !== MISSING, expiresAtMs };
   }
 
-  /** The transaction whose EXEC returns null if a watched key was written. It is empty for Redis, which may be at `maxmemory`. */
+  /**
+   * The transaction whose EXEC returns null if a watched key was written. It is empty for Redis, which may be at
+   * `maxmemory`.
+   */
   watchCheck(key: Uint8Array): Command[] {
     return [["MULTI"], ...(this.store.topology.kind === "sherd" ? [["EXISTS", key]] : []), ["EXEC"]];
   }
 
   /**
-   * Runs the same number of reads for each key, and asks for its expiry time, all at one moment. The keys must be in one
-   * slot. Returns the error if the server refused the transaction as a whole.
+   * Runs the same number of reads for each key, and asks for its expiry time, all at one moment. The keys must be in
+   * one slot. Returns the error if the server refused the transaction as a whole.
    */
   async snapshot(
     keys: readonly Uint8Array[],

@@ -17,23 +17,23 @@ import { commandsOfSteps } from "./stream-steps.ts";
 import { type ChunkedValue, isFieldExpired } from "./value.ts";
 
 /*
- * A chunked value is built under a staging key in the slot of its real key, and the last step renames it. So the real key never
- * holds a part of the value. The staging key has a TTL, so it expires if this process dies.
+ * A chunked value is built under a staging key in the slot of its real key, and the last step renames it. So the real
+ * key never holds a part of the value. The staging key has a TTL, so it expires if this process dies.
  *
- * Each step is one script, which also renames the staging key to the name that the next step expects. The name thus records
- * how many steps have run, and a step that is sent again after a lost reply does not run twice.
+ * Each step is one script, which also renames the staging key to the name that the next step expects. The name thus
+ * records how many steps have run, and a step that is sent again after a lost reply does not run twice.
  *
  * A very large element is added between two scripts, by a transaction. If that had to be sent twice, it may have run
  * twice, and the value is built again under new staging keys.
  *
- * An ACL may allow the real key and not the staging keys. A value that needs only one step is then built under its real key,
- * which is still atomic. But if the server rejects one of its commands, a value that it was to replace is lost.
+ * An ACL may allow the real key and not the staging keys. A value that needs only one step is then built under its real
+ * key, which is still atomic. But if the server rejects one of its commands, a value that it was to replace is lost.
  */
 
 /**
  * KEYS: the real key, the staging key before this step, the staging key after it.
- * ARGV: `keep` or `replace`; `first` or `next`; `more`, `last` or the real key's expiry time; then the commands without their
- * key, each preceded by its number of words.
+ * ARGV: `keep` or `replace`; `first` or `next`; `more`, `last` or the real key's expiry time; then the commands without
+ * their key, each preceded by its number of words.
  */
 const STEP_SCRIPT = `local key, staging, after = KEYS[1], KEYS[2], KEYS[3]
 local isDirect = staging == key
@@ -82,7 +82,8 @@ export interface StagedWrite {
 /** Stores the value atomically. */
 export async function storeStaged(write: StagedWrite): Promise<Outcome> {
   for (let attempt = 0; attempt < STAGING_ATTEMPTS_MAX; attempt += 1) {
-    // A last step whose reply was lost also ends here. The next attempt then finds the key, or replaces it with the same value.
+    // A last step whose reply was lost also ends here. The next attempt then finds the key, or replaces it with the
+    // same value.
     const outcome = await runSteps(write);
     if (outcome !== "lost") return outcome;
   }
@@ -127,7 +128,9 @@ async function runSteps({ store, record, value, replaces, onCommit }: StagedWrit
   return "expired";
 }
 
-/** Runs a command on the staging key, which must exist if `isStaged`. Returns false if the value must be built again. */
+/**
+ * Runs a command on the staging key, which must exist if `isStaged`. Returns false if the value must be built again.
+ */
 async function runLargeCommand(
   store: Store,
   key: Uint8Array,

@@ -117,7 +117,9 @@ export class Store {
     return range?.leader ?? this.address;
   }
 
-  /** Runs `body` with a connection of its own, which never reconnects: WATCH and Redis' cursors would not survive that. */
+  /**
+   * Runs `body` with a connection of its own, which never reconnects: WATCH and Redis' cursors would not survive that.
+   */
   async withConnection<T>({ host, port }: Address, body: (connection: RespConnection) => Promise<T>): Promise<T> {
     const connection = this.#adopt(new RespConnection({ ...connectionOptions(this.address), host, port }));
     try {

@@ -41,8 +41,8 @@ export const isFieldExpired = (field: Item, nowMs: number): boolean =>
 export const bytesOfItem = (item: Item): number => item.reduce((sum, { length }) => sum + length, 0);
 
 /**
- * A collection, or a string that is too long for one command. Its first chunks are in memory and the others in a temporary
- * file, so it takes bounded memory whatever its size. Its last owner must call `dispose`.
+ * A collection, or a string that is too long for one command. Its first chunks are in memory and the others in a
+ * temporary file, so it takes bounded memory whatever its size. Its last owner must call `dispose`.
  */
 export class ChunkedValue {
   readonly type: ValueType;

@@ -32,10 +32,14 @@ export interface Written {
   readonly leftOut: LeftOut;
 }
 
-/** Servers before Redis 7 report expiry times relative to their clock, so the same time may read slightly differently. */
+/**
+ * Servers before Redis 7 report expiry times relative to their clock, so the same time may read slightly differently.
+ */
 const EXPIRY_TOLERANCE_MS = 1_000;
 
-/** Writes records to a store, several at a time. Each key appears atomically with its whole value and its expiry time. */
+/**
+ * Writes records to a store, several at a time. Each key appears atomically with its whole value and its expiry time.
+ */
 export class Writer implements Sink {
   readonly written: Written = { stored: 0, existing: 0, expired: 0, differing: new KeyTally(), leftOut: new LeftOut() };
   readonly #store: Store;

@@ -16,8 +16,8 @@ export const VALUE_BYTES_MAX: number = 8 * MIB;
  */
 export const REPLY_BYTES_MAX: number = 16 * MIB;
 /**
- * Replaces REPLY_BYTES_MAX from format level 3 on. Each element counts 32 bytes more than its length, so this is 512 MiB
- * in two million elements.
+ * Replaces REPLY_BYTES_MAX from format level 3 on. Each element counts 32 bytes more than its length, so this is 512
+ * MiB in two million elements.
  */
 export const REPLY_BYTES_LEVEL_3_MAX: number = 576 * MIB;
 /** The maximum number of elements in a reply that has an object for each of them, unlike that of HGETALL or LRANGE. */

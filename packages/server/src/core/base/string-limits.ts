@@ -1,6 +1,6 @@
 /**
- * The limits of strings and of the elements of collections, from format level 3 on. Lower levels use VALUE_BYTES_MAX for
- * both. Every replica checks these limits when it applies a write, so they are part of the log format.
+ * The limits of strings and of the elements of collections, from format level 3 on. Lower levels use VALUE_BYTES_MAX
+ * for both. Every replica checks these limits when it applies a write, so they are part of the log format.
  */
 const KIB = 1024;
 const MIB = 1024 * KIB;
@@ -18,7 +18,9 @@ export const ELEMENT_BYTES_MAX: number = 129 * MIB;
  * affect only new writes. They must be the same on all replicas, which have to agree on every row.
  */
 export interface Paging {
-  /** A longer string is stored in pages, and a longer element gets several overflow pages of this size. A power of two. */
+  /**
+   * A longer string is stored in pages, and a longer element gets several overflow pages of this size. A power of two.
+   */
   readonly rowBytesMax: number;
   /** A longer string is converted to pages when a command changes a part of it. */
   readonly editedRowBytesMax: number;

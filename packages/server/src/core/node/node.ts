@@ -29,7 +29,9 @@ import type { TickListener } from "./tick-schedule.ts";
 import type { ChangeUsers } from "./user-changes.ts";
 import { type NodeComponents, wireNode } from "./wiring.ts";
 
-/** The shards of an upgraded cluster reach level 3, and start to refuse requests, shortly before it has a coordinator. */
+/**
+ * The shards of an upgraded cluster reach level 3, and start to refuse requests, shortly before it has a coordinator.
+ */
 const NO_COORDINATOR = errorReply("CLUSTERDOWN", "The cluster has no coordinator yet");
 
 /**

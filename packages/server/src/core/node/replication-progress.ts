@@ -57,7 +57,9 @@ export function createProgressCommand(deps: ProgressDependencies): CommandSpec {
   });
 }
 
-/** A query names its shard by a slot, as older releases expect. For a shard without slots, its argument is the group. */
+/**
+ * A query names its shard by a slot, as older releases expect. For a shard without slots, its argument is the group.
+ */
 export function progressQueryOf({ group, slots: [range] }: ShardInfo): Pick<Request, "slot" | "args"> {
   if (range !== undefined) return { slot: range.from as Slot, args: [] };
   const out = new ByteWriter(4);

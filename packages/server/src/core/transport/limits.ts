@@ -16,5 +16,7 @@ export const PEER_SILENCE_MS = 5_000;
  * loop runs again, so this must cover the longest command.
  */
 export const PEER_BUSY_SILENCE_MS = 60_000;
-/** The silence that is tolerated after further busy frames. A step that sends none, such as a sort, can take seconds. */
+/**
+ * The silence that is tolerated after further busy frames. A step that sends none, such as a sort, can take seconds.
+ */
 export const PEER_BUSY_GAP_MS = 15_000;

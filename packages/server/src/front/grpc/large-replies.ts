@@ -11,7 +11,9 @@ export interface ClosingCall {
 export class LargeReplies {
   #heldBytes = 0;
 
-  /** Returns why the reply cannot be sent. Otherwise a large reply counts toward the limit until the call has closed. */
+  /**
+   * Returns why the reply cannot be sent. Otherwise a large reply counts toward the limit until the call has closed.
+   */
   refusalOf(call: ClosingCall, reply: Reply): string | undefined {
     const bytes = replyBytes(reply);
     if (bytes < LARGE_REPLY_BYTES_MIN || call.cancelled) return undefined;

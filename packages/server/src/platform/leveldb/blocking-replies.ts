@@ -22,7 +22,10 @@ export function postBlockingReply({ port, count }: BlockingChannel, reply: Block
   Atomics.notify(count, 0);
 }
 
-/** Blocks until the reply to request `id` has come or `keepWaiting` returns false. Replies to earlier requests are dropped. */
+/**
+ * Blocks until the reply to request `id` has come or `keepWaiting` returns false. Replies to earlier requests are
+ * dropped.
+ */
 export function awaitBlockingReply(
   { port, count }: BlockingChannel,
   id: number,

@@ -18,19 +18,23 @@ export interface LevelEngineOptions {
   readonly path: string;
   /** Blocks of tables that LevelDB keeps in memory. Default 32 MiB. */
   readonly blockCacheBytes?: number;
-  /** LevelDB's own memtable. Two of them may exist at once; larger ones make fewer and larger tables. Default 16 MiB. */
+  /**
+   * LevelDB's own memtable. Two of them may exist at once; larger ones make fewer and larger tables. Default 16 MiB.
+   */
   readonly writeBufferBytes?: number;
   /** The indexes and filters of open tables. Default 64 MiB. */
   readonly tableCacheBytes?: number;
-  /** For this long after opening, only background work that a write or `settle` waits for runs. Default START_PAUSE_MS. */
+  /**
+   * For this long after opening, only background work that a write or `settle` waits for runs. Default START_PAUSE_MS.
+   */
   readonly startPauseMs?: number;
-  /** The space of deleted rows is given back once no batch has come for so long. Default RECLAIM_AFTER_MS. */
+  /** The space of deleted rows is reclaimed after this long without a batch. Default RECLAIM_AFTER_MS. */
   readonly reclaimAfterMs?: number;
 }
 
 /**
- * Compactions that a crash interrupted would compete for CPU and disk with the recovery that the node must finish before it
- * serves.
+ * Compactions that a crash interrupted would compete for CPU and disk with the recovery that the node must finish
+ * before it serves.
  */
 const START_PAUSE_MS = 10_000;
 
@@ -47,15 +51,21 @@ export const DATABASE_DEFAULTS: Omit<DatabaseOptions, "path"> = {
   /** A lower limit would create many small tables, and therefore many compactions. */
   directTableBytesMin: 8 * MIB,
   openTablesMax: 256,
-  /** An open table keeps its index and filter in memory, 1 to 2 % of its size. A read of any other table loads both first. */
+  /**
+   * An open table keeps its index and filter in memory, 1 to 2 % of its size. A read of any other table loads both
+   * first.
+   */
   tableCacheBytes: 64 * MIB,
   /** This gives a false positive rate of 1 %. */
   filterBits: 10,
-  /** The length of a space's number, so that a corrupt block affects only one replica. */
+  /** The length of a keyspace id, so that a corrupt block affects only one replica. */
   prefixBytes: 4,
 };
 
-/** Format level 1 kept hard links to tables in this directory, to make deleting them fast. They would hold their space for ever. */
+/**
+ * Format level 1 kept hard links to tables in this directory, to make deleting them fast. They would hold their space
+ * for ever.
+ */
 const SECOND_NAMES = "second-names";
 
 let module: WebAssembly.Module | undefined;

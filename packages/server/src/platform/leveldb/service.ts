@@ -99,7 +99,9 @@ export class Service {
     return this.#mayHaveGarbage && !this.hasWork && !this.isWorkAwaited;
   }
 
-  /** Runs one step of reclaiming disk space, which writes at most `freeBytes`. A failure is reported like one of `work`. */
+  /**
+   * Runs one step of reclaiming disk space, which writes at most `freeBytes`. A failure is reported like one of `work`.
+   */
   reclaim(freeBytes: number): ReclaimStep {
     let step: ReclaimStep = "idle";
     this.#mayHaveGarbage = false;

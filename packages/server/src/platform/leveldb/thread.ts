@@ -115,7 +115,8 @@ function reclaim(running: Service): void {
 const disk = diskFiles(diskWorker);
 const files: Files = {
   ...disk,
-  // No request can arrive until the database is open, so this thread syncs by itself instead of waiting for the disk worker to start.
+  // No request can arrive until the database is open, so this thread syncs by itself instead of waiting for the disk
+  // worker to start.
   sync: (file, created, others) => disk.sync(file, created, service === undefined ? undefined : others),
 };
 const database = new Database(module, files, onYield, serve);

@@ -41,7 +41,9 @@ export const replyLimitsFor = ({ totalBytes, outputBytes }: MemoryBudget): Large
 
 /** A client that takes no piece of its reply for this long is disconnected. */
 export const REPLY_STALL_MS_MAX = 60_000;
-/** Reads stop waiting when the memory has been full for this long, which is longer than a stalled client can hold it. */
+/**
+ * Reads stop waiting when the memory has been full for this long, which is longer than a stalled client can hold it.
+ */
 export const REPLY_MEMORY_WAIT_MS_MAX: number = REPLY_STALL_MS_MAX + 30_000;
 /** The interval at which waiting reads are woken although the memory is still full, so that they can give up. */
 const WAKE_MS = 500;

@@ -90,8 +90,8 @@ function countInPages(string: PagedString, from: number, to: number): number | u
 }
 
 /**
- * Works like `findBit`. Returns undefined if pages are not in memory. It reads ranges of doubling size, so that both the
- * pages that it reads in vain and its restarts are few.
+ * Works like `findBit`. Returns undefined if pages are not in memory. It reads ranges of doubling size, so that both
+ * the pages that it reads in vain and its restarts are few.
  */
 function findInPages(string: PagedString, bit: 0 | 1, from: number, to: number): number | undefined {
   const end = (to >>> 3) + 1;

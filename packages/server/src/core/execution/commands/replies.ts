@@ -84,7 +84,9 @@ export function itemCountOf(reply: Aggregate): number {
   return "items" in reply ? reply.items.length : 2 * reply.entries.length;
 }
 
-/** The items of an aggregate, in which keys and values alternate. A packed reply is decoded only as far as it is read. */
+/**
+ * The items of an aggregate, in which keys and values alternate. A packed reply is decoded only as far as it is read.
+ */
 export function flatItemsOf(reply: Aggregate): Iterable<Reply> {
   if (reply instanceof Packed) return reply.flatItems();
   return "items" in reply ? reply.items : flatEntries(reply.entries);

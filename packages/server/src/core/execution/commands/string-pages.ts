@@ -11,8 +11,8 @@ import { slotFor } from "./slots.ts";
 import type { CommandContext } from "./types.ts";
 
 /*
- * A string is one row of the kind `string`, or a head row of the kind `pagedString` with pages. These functions hide the
- * difference from commands. Where one returns undefined or false, pages are missing or the command has exceeded its
+ * A string is one row of the kind `string`, or a head row of the kind `pagedString` with pages. These functions hide
+ * the difference from commands. Where one returns undefined or false, pages are missing or the command has exceeded its
  * limits, and the handler must return NOT_RESIDENT.
  */
 

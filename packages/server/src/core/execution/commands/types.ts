@@ -178,7 +178,9 @@ export interface CommandContext {
    */
   referToCoordinator?(): boolean;
   readonly slices?: TransactionSlices | undefined;
-  /** Undefined inside a transaction or a script, and on the coordinator. It is not replicated, so only reads may use it. */
+  /**
+   * Undefined inside a transaction or a script, and on the coordinator. It is not replicated, so only reads may use it.
+   */
   readonly history?: KeyHistory | undefined;
   /**
    * Returns all keys that this shard has in the slot's database, in the same order on every replica. Only writes may

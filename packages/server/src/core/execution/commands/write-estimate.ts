@@ -20,9 +20,9 @@ export interface FutureLengths {
 
 /**
  * Estimates what applying a write costs each replica: the bytes of the values that it loads and creates, excluding its
- * arguments and its `growth`. For strings in one row this is an upper bound. The estimate of a transaction also includes
- * everything that its commands scan or copy, which can be much more. Any other command copies a value at most once, so
- * its work is at most twice the estimate.
+ * arguments and its `growth`. For strings in one row this is an upper bound. The estimate of a transaction also
+ * includes everything that its commands scan or copy, which can be much more. Any other command copies a value at most
+ * once, so its work is at most twice the estimate.
  */
 export function estimatedCostOf(
   spec: CommandSpec,

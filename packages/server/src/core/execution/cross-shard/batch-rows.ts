@@ -93,8 +93,9 @@ export class BatchRows implements CommandKeyspace {
   }
 
   /**
-   * After a RENAME on the shard, the cached rows of two keys can name one value. The row of one must not be used with the
-   * pages of the other, so both are fetched again first. If they stay as they are, format level 2 has given them one id.
+   * After a RENAME on the shard, the cached rows of two keys can name one value. The row of one must not be used with
+   * the pages of the other, so both are fetched again first. If they stay as they are, format level 2 has given them
+   * one id.
    */
   #claimValue(entry: CachedKey, name: string): void {
     const owner = this.#owners.get(name);

@@ -8,7 +8,9 @@ import type { WholeKeyspace } from "./whole-keyspace.ts";
 /** The cache of script texts is emptied when it exceeds this size. */
 const TEXT_CACHE_BYTES_MAX: number = 16 * 1024 * 1024;
 
-/** Texts that shards have sent. A cached text saves its transfer, but a shard must still confirm that it has the script. */
+/**
+ * Texts that shards have sent. A cached text saves its transfer, but a shard must still confirm that it has the script.
+ */
 export class ScriptTextCache {
   readonly #texts: Map<string, Uint8Array> = new Map();
   #bytes = 0;

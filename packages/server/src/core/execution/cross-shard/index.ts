@@ -4,8 +4,8 @@
  *
  * Invariants
  * - A complete batch has the results that one shard with all keys would give for the same requests in the same order.
- * - Every key whose stored row has influenced a result is among the reads of its shard's part, with the version that was
- *   used. So the cache may be wrong at any time: a wrong row costs a round or a retry, never a wrong result.
+ * - Every key whose stored row has influenced a result is among the reads of its shard's part, with the version that
+ *   was used. So the cache may be wrong at any time: a wrong row costs a round or a retry, never a wrong result.
  * - Pages are valid for one version of their key, and are dropped with it.
  *
  * This folder sends no messages and knows no leaders. `replication/coordinator` does that.

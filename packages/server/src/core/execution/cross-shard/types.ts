@@ -8,7 +8,10 @@ export interface BatchRequest {
   readonly spec: CommandSpec;
   readonly slot: Slot;
   readonly args: readonly Uint8Array[];
-  /** A number below 2^32 that seeds the request's random choices. Every run must make the same ones, or it would need other pages. */
+  /**
+   * A number below 2^32 that seeds the request's random choices. Every run must make the same ones, or it would need
+   * other pages.
+   */
   readonly seed: number;
   /** The client's own session, which the shard of `slot` keeps. */
   readonly clientOrigin: CommandOrigin | undefined;

@@ -17,7 +17,10 @@ const some = all.filter((at) => at % 5 === 0).map((at) => (at * 7_919) % ELEMENT
 const few = all.slice(0, 60);
 const text = (at: number): string => String(at).padEnd(300, "x");
 const each = (numbers: readonly number[], word: (at: number) => string): string => numbers.map(word).join(" ");
-/** A line is split at spaces, and Lua takes tabs for spaces. The hash tag of all keys belongs to the test replica's slot. */
+/**
+ * A line is split at spaces, and Lua takes tabs for spaces. The hash tag of all keys belongs to the test replica's
+ * slot.
+ */
 const script = (source: string, name = "eval"): string => `${name} ${source.replaceAll(" ", "\t")} 1 {ccg}`;
 
 class CountingMeter extends WorkMeter {

@@ -36,7 +36,9 @@ export class ShardKeyHistory implements KeyHistory {
   #deletions: Float64Array | undefined;
   /** Any key may have been deleted at this place: by a flush, or because the table did not exist yet. */
   #anyDeletedAt = 0;
-  /** By hash, the keys that WATCH has found absent and that have not been written since, with the place of the WATCH. */
+  /**
+   * By hash, the keys that WATCH has found absent and that have not been written since, with the place of the WATCH.
+   */
   #absent: Map<number, number> = new Map();
   #olderAbsent: Map<number, number> = new Map();
 

@@ -447,7 +447,9 @@ export class RowContext extends CommandBudget implements CommandContext, PageBud
     this.#retainedIds = undefined;
   }
 
-  /** Like `change`, for the rows of a committed batch. The batch has already unlinked the pages of the replaced values. */
+  /**
+   * Like `change`, for the rows of a committed batch. The batch has already unlinked the pages of the replaced values.
+   */
   install(changes: readonly RowChange[]): void {
     this.#isInstalling = true;
     this.change(changes);

@@ -123,7 +123,10 @@ export class Sessions {
     return this.#replyWithoutRunning(session, sequence, pending, Math.max(0, ackedBelow - firstKept(session)));
   }
 
-  /** Stores the reply of a command that `peek` has let through. If the session has been dropped since, a retry learns that. */
+  /**
+   * Stores the reply of a command that `peek` has let through. If the session has been dropped since, a retry learns
+   * that.
+   */
   record(id: number, sequence: number, ackedBelow: number, slot: Slot, reply: Reply, nowMs: number): void {
     const session = this.#sessions.get(id);
     if (session === undefined) return;

@@ -237,8 +237,9 @@ export class ShardPages implements CollectionPages {
   }
 
   /**
-   * Whether the running command has claimed the legacy id for the key. A claim page that it has written is in memory. An older one
-   * names another key, because a key loses its legacy id with its claim. So the result does not depend on the cache.
+   * Whether the running command has claimed the legacy id for the key. A claim page that it has written is in memory.
+   * An older one names another key, because a key loses its legacy id with its claim. So the result does not depend on
+   * the cache.
    */
   isClaimedBy(slot: Slot, valueId: number, key: Uint8Array): boolean {
     const claim = this.#keyspace.page(slot, this.#pageName(valueId, CLAIM_PAGE), false);
@@ -250,9 +251,11 @@ export class ShardPages implements CollectionPages {
     return this.#budget.level >= LEVEL_3 ? slot : 0;
   }
 
-  /** A page that is lost in any other way is lost on this replica alone, which must not go on with a different result. */
+  /**
+   * A page that is lost in any other way is lost on this replica alone, which must not go on with a different result.
+   */
   #assertMayBeLost(valueId: number): void {
-    assert(valueId < this.#firstExclusiveId, "every page exists that a value or another page names");
+    assert(valueId < this.#firstExclusiveId, "every referenced page exists");
   }
 
   #read(slot: Slot, name: Uint8Array): Uint8Array | null | undefined {
@@ -279,7 +282,7 @@ export class ShardPages implements CollectionPages {
     const buffer = this.#keyspace.editInPlace(slot, name, edit.after, undefined, address);
     if (buffer !== undefined) return edit.applyInPlace(buffer);
     const page = this.#keyspace.page(slot, name, false);
-    assert(page !== undefined && page !== null, "who changes a page has seen it");
+    assert(page !== undefined && page !== null, "a page is read before it is edited");
     this.#keyspace.putPage(slot, name, edit.applyToCopy(page));
   }
 
@@ -313,7 +316,7 @@ export class ShardPages implements CollectionPages {
     const work: GcWork = { reads: 0, pages: 0, isMissing: false };
     for (let number = first; number < next && !isEnough(work); number += 1) {
       const item = this.#read(at, itemName(number));
-      assert(item !== null, "the queue of cut pages has no gaps");
+      assert(item !== null, "the garbage collection queue has no gaps");
       work.reads += 1;
       if (item === undefined) work.isMissing = true;
       else done.push(this.#clearing(decodeCut(item), work));

@@ -92,7 +92,10 @@ export interface StateReader {
     restarts?: Restarts,
     isLinearizable?: boolean,
   ): Reply | typeof NOT_RESIDENT;
-  /** The last read was linearizable and has met keys that `heldBatch` has locked. It must run again when that has finished. */
+  /**
+   * The last read was linearizable and has met keys that `heldBatch` has locked. It must run again when that has
+   * finished.
+   */
   readonly locked: boolean;
   /** Call when the last read has missed rows, with the `restarts` of that run. Pass the result to its next run. */
   noteRestart?(restarts: Restarts | undefined): Restarts;

@@ -15,7 +15,9 @@ export class Coordinator {
     this.#deps = deps;
   }
 
-  /** Whether a request to this group is for the coordinator. Other requests, such as opening a session, are for its log. */
+  /**
+   * Whether a request to this group is for the coordinator. Other requests, such as opening a session, are for its log.
+   */
   handles(group: GroupId, { spec }: Request): boolean {
     return group === coordinatorOf(this.#deps.map.current) && (isClientCommand(spec.opcode) || spec === REFUSE);
   }

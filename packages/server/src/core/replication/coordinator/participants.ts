@@ -125,7 +125,9 @@ export class Participants implements Shards {
     warnings.log(env.monotonicMs(), "warn", `coordinator ${group}`, "a shard has failed a cross-shard batch", fields);
   }
 
-  /** Ends the batch in these shards, and in those that are down. They apply it if its commit record has been applied. */
+  /**
+   * Ends the batch in these shards, and in those that are down. They apply it if its commit record has been applied.
+   */
   finish(groups: Iterable<GroupId>, batch: BatchId, written?: ReadonlyMap<GroupId, readonly CachedKey[]>): void {
     for (const group of groups) {
       const participant = this.#of(group);

@@ -41,7 +41,7 @@ export interface CoordinatorCounts {
 
 /**
  * A part of the coordinator's work, written as sequential code. It yields a condition whenever it has to wait, and
- * continues at the start of the first event-loop iteration in which the condition holds. Code that makes a condition true
- * must request an iteration.
+ * continues at the start of the first event-loop iteration in which the condition holds. Code that makes a condition
+ * true must request an iteration.
  */
 export type Task<Result> = Generator<() => boolean, Result, void>;

@@ -8,7 +8,9 @@ import type { Replica } from "../replica/index.ts";
 import { TimeoutGrace } from "./timeout-grace.ts";
 
 export interface BusyLimits {
-  /** A node that has not returned to its event loop for this long tells its peers, and repeats that at this interval. */
+  /**
+   * A node that has not returned to its event loop for this long tells its peers, and repeats that at this interval.
+   */
   readonly noticeMs: number;
   /** The clock is read after this much work. */
   readonly clockCheckBytes: number;
@@ -18,7 +20,10 @@ export const BUSY_LIMITS: BusyLimits = { noticeMs: 100, clockCheckBytes: 1024 * 
 
 /** Work that is about to begin is assumed to proceed at this speed. */
 const WORK_BYTES_PER_MS = 500_000;
-/** Between two notices of a blocked peer, its heartbeats are substituted at this interval, well within an election timeout. */
+/**
+ * Between two notices of a blocked peer, its heartbeats are substituted at this interval, well within an election
+ * timeout.
+ */
 const SUBSTITUTE_TICKS = 4;
 
 export interface BusyNodesDependencies {

@@ -87,8 +87,8 @@ export interface ForwardReply {
   /** Set instead of `reply`: the approximate size of a read's reply that the leader cannot buffer for the link now. */
   readonly tooLargeBytes?: number;
   /**
-   * The memory that a large reply takes. Between nodes it is set instead of `reply`, and offers the reply for fetching (see
-   * `ReplyReceiver`).
+   * The memory that a large reply takes. Between nodes it is set instead of `reply`, and offers the reply for fetching
+   * (see `ReplyReceiver`).
    */
   readonly largeBytes?: number;
   /** Set for a traced command. After decoding, the calls are attached to the reply instead. */

@@ -152,7 +152,7 @@ export class Proposals {
 
   #takeProposing(proposalId: number): Batch {
     const proposing = this.#proposing;
-    assert(proposing?.proposalId === proposalId, "the core answers for what was proposed last");
+    assert(proposing?.proposalId === proposalId, "the Raft core reports on the latest proposal");
     this.#proposing = undefined;
     return proposing.batch;
   }

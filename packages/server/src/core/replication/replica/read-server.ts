@@ -102,7 +102,8 @@ export class ReadServer {
   readonly #writer: Writer;
   readonly #keyReads: KeyReads;
   /**
-   * The reads that wait for rows or for reply memory. A fetch that meets a corrupt row never completes, and `takeAll` then reroutes them.
+   * The reads that wait for rows or for reply memory. A fetch that meets a corrupt row never completes, and `takeAll`
+   * then reroutes them.
    */
   #fetching: Set<PendingRead> = new Set();
   /** The reads that wait for an entry that advances log time. If there are any, such an entry is in flight. */

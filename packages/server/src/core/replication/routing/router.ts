@@ -256,7 +256,9 @@ export class Router {
     return true;
   }
 
-  /** Rejects a command. In a session the error must go through the log (see `Refusal`). Otherwise it is sent at once. */
+  /**
+   * Rejects a command. In a session the error must go through the log (see `Refusal`). Otherwise it is sent at once.
+   */
   #refuseAsLeader(replica: Replica, request: Request, error: ErrorReply, arrivedMs: number): void {
     if (request.origin === undefined) return request.complete(error);
     const { coordinator } = this.#dependencies;

@@ -179,8 +179,8 @@ export class Upgrade {
   }
 
   /**
-   * The highest level that does not wait for the nodes in `without`. `--without` holds for one upgrade only, because the
-   * node may have come back since. Before the first upgrade, they are the nodes that missed the bootstrap.
+   * The highest level that does not wait for the nodes in `without`. `--without` holds for one upgrade only, because
+   * the node may have come back since. Before the first upgrade, they are the nodes that missed the bootstrap.
    */
   #leftOutUpTo(): Level {
     const { least, marked } = this.#directory.marks;

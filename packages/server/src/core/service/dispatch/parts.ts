@@ -48,8 +48,8 @@ export function partsOf(spec: CommandSpec, args: readonly Uint8Array[], node: No
 }
 
 /**
- * Sends every shard its part, and calls `done` once: with all replies if none is an error, and otherwise with one error.
- * The replies are added to `memory`, which the caller must end.
+ * Sends every shard its part, and calls `done` once: with all replies if none is an error, and otherwise with one
+ * error. The replies are added to `memory`, which the caller must end.
  */
 export function sendParts(
   spec: CommandSpec,

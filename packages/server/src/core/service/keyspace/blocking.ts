@@ -24,9 +24,9 @@ const POLL_ID_MAX: number = 2 ** 48 - 1;
 
 /**
  * One blocked client. The command is first sent like any other, and is executed without blocking: by its shard, or by
- * the coordinator if its keys are in several. If it finds nothing, the leader of each shard is asked to notify this node
- * when a key is ready (`replica/blocked-clients.ts`), and then the command is sent again. No log entry ever blocks, so
- * across leader changes an element is removed only by a command whose reply goes to its client.
+ * the coordinator if its keys are in several. If it finds nothing, the leader of each shard is asked to notify this
+ * node when a key is ready (`replica/blocked-clients.ts`), and then the command is sent again. No log entry ever
+ * blocks, so across leader changes an element is removed only by a command whose reply goes to its client.
  */
 class BlockedClient implements Poller {
   readonly later: AsyncReply = new AsyncReply(
@@ -89,7 +89,8 @@ class BlockedClient implements Poller {
 
   #attempt(args: readonly Uint8Array[], offer?: Offer): void {
     this.#execute(this.#spec, args, (reply, isCoordinated) => {
-      // A shard's leader sees its offer being taken only in its own log. The coordinator's batches hide single commands.
+      // A shard's leader sees its offer being taken only in its own log. The coordinator's batches hide single
+      // commands.
       if (isCoordinated || reply.type === "error") offer?.release();
       if (this.#isOver) return;
       if (isWrite(this.#spec)) this.#recordWrite(args, isCoordinated);

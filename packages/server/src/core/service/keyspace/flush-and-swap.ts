@@ -29,7 +29,9 @@ function coordinate(spec: CommandSpec, args: readonly Uint8Array[], client: Keys
   return later;
 }
 
-/** Handles FLUSHALL if `isWhole` is true, and FLUSHDB otherwise. Without the coordinator, each shard flushes by itself. */
+/**
+ * Handles FLUSHALL if `isWhole` is true, and FLUSHDB otherwise. Without the coordinator, each shard flushes by itself.
+ */
 export function flush(
   args: readonly Uint8Array[],
   client: KeyspaceClient,

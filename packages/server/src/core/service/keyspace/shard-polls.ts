@@ -17,7 +17,9 @@ interface Part {
   retryAtMs: number;
 }
 
-/** Elements that a shard's leader keeps for this client. It offers them to no other until they are taken or released. */
+/**
+ * Elements that a shard's leader keeps for this client. It offers them to no other until they are taken or released.
+ */
 export interface Offer {
   /** The position of the key in `BlockingRequest.keys`. */
   readonly at: number;

@@ -74,9 +74,9 @@ export abstract class Cursor<From extends Pages = Pages> {
   #isAhead = false;
   /** See `Scan.moves`. */
   #moves = 0;
-  /** Set once an overflow page has been missed. Later seeks, which only prefetch, then queue their element's, too. */
+  /** Set once an overflow page has been missed. Later seeks only prefetch, and also queue their overflow pages. */
   #missedPart: ElementPart | undefined = undefined;
-  /** Set once a merge has missed a page. Later seeks, which only prefetch, then queue their leaf's siblings, too. */
+  /** Set once a page merge has missed a page. Later seeks only prefetch, and also queue their leaf's siblings. */
   protected hasMissedSibling = false;
 
   constructor(pages: From, shape: Shape, rootNumber: number, root: Uint8Array, count: number) {
@@ -301,7 +301,9 @@ export abstract class Cursor<From extends Pages = Pages> {
     return exists;
   }
 
-  /** For a command that is aborting: queues the first missing page that a `seek` would need. The cursor does not move. */
+  /**
+   * For a command that is aborting: queues the first missing page that a `seek` would need. The cursor does not move.
+   */
   prefetchPath(key: Uint8Array, tail: Uint8Array): void {
     // A comparison with a tail of this length never reads an overflow page.
     const start = tail.subarray(0, LONG_TAIL_BYTES);

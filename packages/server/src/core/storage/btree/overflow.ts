@@ -14,8 +14,8 @@ import {
 } from "./page.ts";
 
 /*
- * Reads of an entry's tail and value, which may continue in overflow pages. Those hold the rest of the tail, followed by
- * the value.
+ * Reads of an entry's tail and value, which may continue in overflow pages. Those hold the rest of the tail, followed
+ * by the value.
  */
 
 /** Reads overflow pages by number. */

@@ -126,8 +126,8 @@ export class PageEdit {
   }
 
   /**
-   * Applies the edit in place. `buffer` holds the page at offset `start`, which must be 0 for an inner page, and must be
-   * large enough for the result.
+   * Applies the edit in place. `buffer` holds the page at offset `start`, which must be 0 for an inner page, and must
+   * be large enough for the result.
    */
   applyInPlace(buffer: Uint8Array, start = 0): void {
     const { before, at, counts } = this;

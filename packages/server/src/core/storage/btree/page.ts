@@ -330,7 +330,9 @@ export function overflowBytesAt(page: Uint8Array, entry: number): number {
   return tailLengthAt(page, body) - inlineTail(page, body).length + valueLengthAt(page, entry);
 }
 
-/** Returns the size of each but the last overflow page of an entry that has several, and 0 for an entry that has one. */
+/**
+ * Returns the size of each but the last overflow page of an entry that has several, and 0 for an entry that has one.
+ */
 export function splitBytesAt(page: Uint8Array, entry: number): number {
   const shift = (u16At(page, bodyAt(page, entry)) & ~LONG) >>> 8;
   return shift === 0 ? 0 : 2 ** shift;

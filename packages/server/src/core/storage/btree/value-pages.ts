@@ -146,7 +146,7 @@ export class ValuePages {
   #read(number: number): Uint8Array {
     const changed = this.#changes?.get(number);
     if (changed !== undefined) {
-      assert(changed !== null, "a page that is deleted belongs to no tree");
+      assert(changed !== null, "no tree references a deleted page");
       this.#store.meter?.add(changed.length);
       return changed;
     }

@@ -205,7 +205,8 @@ export class Fetches {
 
   /**
    * Loads one row with a blocking read. Returns false if `wait` has not allowed that or the row is corrupt. The caller
-   * then fetches the row, which reports the corruption between commands. No flush or eviction can happen during the read.
+   * then fetches the row, which reports the corruption between commands. No flush or eviction can happen during the
+   * read.
    */
   loadNow(keyIndex: KeyIndex, slot: Slot, name: Uint8Array, withValue: boolean, wait: RowWait): boolean {
     if (!wait.mayWait()) return false;

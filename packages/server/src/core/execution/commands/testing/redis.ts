@@ -55,8 +55,8 @@ export class Asker {
   }
 
   /** Sends a command and formats the reply as `shown` does. Each character of an argument is one byte. */
-  async ask(words: readonly string[]): Promise<string> {
-    return shownValue(await this.value(words.map(latin1Bytes)));
+  async ask(argv: readonly string[]): Promise<string> {
+    return shownValue(await this.value(argv.map(latin1Bytes)));
   }
 
   close(): void {

@@ -3,7 +3,10 @@ import { NEEDS_COORDINATOR, OK } from "../../commands/index.ts";
 import type { CommandState } from "../command-state.ts";
 import type { ShardFeature } from "../feature.ts";
 
-/** Deletes the keys of the database with this store number, or of all. Sessions survive, so that a retry finds its reply. */
+/**
+ * Deletes the keys of the database with this store number, or of all. Sessions survive, so that a retry finds its
+ * reply.
+ */
 export function flushDatabase({ keyspace, counts, context }: CommandState, database: number | undefined): void {
   keyspace.clear(database);
   counts.clear(database);

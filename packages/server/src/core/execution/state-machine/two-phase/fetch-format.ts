@@ -39,7 +39,9 @@ export interface Fetch {
 }
 
 export interface FetchedKey {
-  /** The row as it is stored, even if it has expired. Null if there is none, and undefined if the cached row will do. */
+  /**
+   * The row as it is stored, even if it has expired. Null if there is none, and undefined if the cached row will do.
+   */
   readonly row: Row | RowHead | null | undefined;
   readonly pages: readonly NumberedPage[];
 }

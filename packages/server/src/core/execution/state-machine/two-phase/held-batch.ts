@@ -40,8 +40,8 @@ export class ReadLockCheck implements LockCheck {
   }
 
   /**
-   * Whether the read must wait until the batch has finished. The batch may have seen a key alive that has expired since,
-   * and may yet remove its TTL, so a read that has seen an expiry must not report a locked key either.
+   * Whether the read must wait until the batch has finished. The batch may have seen a key alive that has expired
+   * since, and may yet remove its TTL, so a read that has seen an expiry must not report a locked key either.
    */
   mustWait(hasSeenExpiry: boolean): boolean {
     return this.#hasMetChange || (this.#hasMetLock && hasSeenExpiry);

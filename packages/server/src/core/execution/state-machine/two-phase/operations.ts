@@ -29,7 +29,10 @@ import {
   writeSlotKey,
 } from "./wire.ts";
 
-/** Converts a message to bytes and back. `decode` returns views of its input, and throws `ShortInput` if that is malformed. */
+/**
+ * Converts a message to bytes and back. `decode` returns views of its input, and throws `ShortInput` if that is
+ * malformed.
+ */
 export interface Codec<Message> {
   encode(message: Message): Uint8Array;
   decode(bytes: Uint8Array): Message;
@@ -115,7 +118,9 @@ export interface KeyVersion extends SlotKey {
   readonly version: number;
 }
 
-/** The first phase. The shard validates what the batch has read, locks it, and stores the changes without applying them. */
+/**
+ * The first phase. The shard validates what the batch has read, locks it, and stores the changes without applying them.
+ */
 export interface Prepare {
   readonly batch: BatchId;
   /** The time by which the batch has judged expiry. */
