@@ -45,7 +45,12 @@ function steps(): fc.Arbitrary<string[][]> {
       call(["dbsize"]),
       call(["keys"], key),
       call(["swapdb"], database, database),
-      fc.constantFrom<string[]>(["flushdb"], ["flushall", "async"], ["flushdb", "later"], ["script", "load", "return 1"]),
+      fc.constantFrom<string[]>(
+        ["flushdb"],
+        ["flushall", "async"],
+        ["flushdb", "later"],
+        ["script", "load", "return 1"],
+      ),
       script("eval", "redis.call('swapdb', 0, 1) return redis.call('append', KEYS[1], 'w')"),
       script("eval", "redis.call('flushdb') redis.call('set', KEYS[1], 'f') return redis.call('dbsize')"),
     ),
