@@ -75,5 +75,5 @@ test("operator commands work with ioredis: MONITOR, CLIENT, CONFIG, SLOWLOG, LAT
   const info = await client(cluster, "node-1").info("everything");
   expect(info).toMatch(/closed_idle_connections:[1-9]/);
   expect(info).toMatch(/cmdstat_set:calls=2,/);
-  expect(info).toMatch(/limit_value_bytes:8388608/);
+  expect(info).toMatch(/limit_value_bytes:134217728/);
 });

@@ -96,7 +96,5 @@ test("detects replicas that stay quiescent when their leader is unreachable", ()
     raft: (core) => replaceMethods(core, { tick: (group) => core.tick(group, 40) }),
   });
   scenario.leader().process?.pause();
-  expect(() => scenario.waitUntil("another leads", () => scenario.leaders().length > 1)).toThrow(
-    "not within ten seconds",
-  );
+  expect(() => scenario.waitUntil("another leads", () => scenario.leaders().length > 1)).toThrow("not within 10000 ms");
 });

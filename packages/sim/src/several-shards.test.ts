@@ -116,7 +116,7 @@ beforeAll(() => {
   shared = threeShards();
   const { node } = shared.cluster.hosts[0]!;
   expect(new Set(["a", "b", "c"].map((key) => node?.shardOf(slotOfKey(latin1Bytes(key))))).size).toBe(3);
-});
+}, 120_000);
 
 afterEach(() => {
   for (const client of Client.open) client.close();

@@ -73,7 +73,7 @@ test("the budget is a minority of every group, and once spent stays spent", () =
   expect(budget.spend(nodes[0])).toBe(true);
   expect(budget.budgetExceeded).toBe(false);
   expect([...budget.nodesWithDataLoss]).toEqual(nodes.slice(0, 2));
-  expect([...budget.groupsWithDataLoss]).toEqual([0, 1, 2].map(groupId));
+  expect([...budget.groupsWithDataLoss]).toEqual([0, 1, 2, 3].map(groupId));
 });
 
 test("a run beyond the budget may corrupt any disk, but wipes at most a minority", () => {

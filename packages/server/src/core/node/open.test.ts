@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { clusterId, type GroupId, groupId, nodeId, type ReplicaId, replicaId } from "../base/index.ts";
+import { clusterId, type GroupId, groupId, LEVEL_1, nodeId, type ReplicaId, replicaId } from "../base/index.ts";
 import type { ClusterMap } from "../replication/cluster/index.ts";
 import type { Keyspace } from "../storage/store/index.ts";
 import { type OpenNodeOptions, openNode } from "./open.ts";
@@ -34,7 +34,8 @@ function options(system: (name: string) => Uint8Array | undefined): { options: O
     map: MAP,
     store,
     log,
-    env: { monotonicMs: () => 0 },
+    env: { monotonicMs: () => 0, random32: () => 1 },
+    levels: { marks: { least: LEVEL_1 } },
     raft: {},
     links: {},
     bootstrapped: false,

@@ -65,5 +65,9 @@ test("messages for an unknown group or for an earlier replica are dropped silent
   messages.onMessage(PEER, encodeTransferMessage(GROUP, replicaId(1), replicaId(7), new Uint8Array([5])));
   messages.onMessage(PEER, encodeRaft(GROUP, new Uint8Array([6])));
   messages.onMessage(PEER, encodeForwardReply({ id: 8, reply: undefined }));
-  expect(taken).toEqual([[1, new Uint8Array([5])], [3, new Uint8Array([6])], [{ id: 8, reply: undefined }]]);
+  expect(taken).toEqual([
+    [1, new Uint8Array([5])],
+    [3, new Uint8Array([6])],
+    [PEER, { id: 8, reply: undefined }],
+  ]);
 });

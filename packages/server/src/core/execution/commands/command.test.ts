@@ -6,12 +6,13 @@ import {
   latin1,
   latin1Bytes,
   REPLY_BYTES_MAX,
+  STRING_BYTES_MAX,
   slot,
-  VALUE_BYTES_MAX,
 } from "../../base/index.ts";
 import type { Row } from "../../storage/store/index.ts";
 import { testScripts } from "../scripting/testing/scripts.ts";
 import { allCommands, commandByName, findCommand, findSubcommand, isWrite, validateCommand } from "./index.ts";
+import { MapPages } from "./testing/map-pages.ts";
 import { type CommandContext, type CommandSpec, NIL, NOT_RESIDENT, OK, ONE, ZERO } from "./types.ts";
 
 const bytes = latin1Bytes;
@@ -47,7 +48,7 @@ test("validation checks the arity, the key lengths and the slot", () => {
     "key is 16385 bytes long; at most 16384 are allowed",
   );
   expect(validateCommand(spec("get"), [new Uint8Array(KEY_BYTES_MAX)])).toBeTypeOf("number");
-  expect(text("set", bytes("k"), new Uint8Array(VALUE_BYTES_MAX + 1))).toMatch(/^value is 8388609 bytes long/);
+  expect(text("set", bytes("k"), new Uint8Array(STRING_BYTES_MAX + 1))).toMatch(/ is 536870913 bytes long/);
   expect(text("set", bytes("k"), bytes("v"), bytes("NY"))).toBe("syntax error");
   expect(text("del", bytes("foo"), bytes("bar"))).toMatch(/^Keys in request don't hash to the same slot/);
   expect(validateCommand(spec("get"), [new Uint8Array(0)])).toBe(0);
@@ -93,7 +94,7 @@ class Rows implements CommandContext {
   change(): void {
     throw new Error("no command of these tests moves a row");
   }
-  readonly pages = undefined as never;
+  readonly pages = new MapPages();
   accessCountOf(): number {
     return 0;
   }

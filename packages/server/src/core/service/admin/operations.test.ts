@@ -435,7 +435,7 @@ test("INFO: sections by name, `all`, `default`, several; statistics of commands"
     db0: "keys=1,expires=1,avg_ttl=0",
     connected_clients: "1",
     maxclients: "10000",
-    limit_value_bytes: String(8 * 1024 * 1024),
+    limit_value_bytes: String(128 * 1024 * 1024),
     rdb_bgsave_in_progress: "0",
   });
   expect(Number(all["total_commands_processed"])).toBeGreaterThan(5);

@@ -3,6 +3,7 @@ import {
   LEVEL_1,
   LEVEL_2_REQUEST_LIMITS,
   latin1Bytes,
+  NO_PAGING,
   slot,
   TRANSACTION_WORK_MAX,
   VALUE_BYTES_MAX,
@@ -20,6 +21,11 @@ import { Rows, shown } from "../testing/rows.ts";
 /** Level 1 must keep accepting and rejecting the same transactions, because later releases also apply its entries. */
 class OldRows extends Rows {
   override level = LEVEL_1;
+
+  constructor() {
+    super();
+    this.pages.paging = NO_PAGING;
+  }
 }
 
 function blob(lines: readonly string[]): Uint8Array {
