@@ -250,7 +250,9 @@ test("an oversized key or value gets a clear error and nothing else; the largest
   const longKey = await set("k".repeat(KEY_BYTES_MAX + 1), bytes("v"));
   expect(longKey).toBeInstanceOf(RespError);
   expect((longKey as RespError).message).toMatch(new RegExp(`${KEY_BYTES_MAX}`));
-  const longValue = await set("k", new Uint8Array(REQUEST_LIMITS.argumentBytesMax + 1));
+  // The error arrives while the value is still being sent, and until then that connection accepts no other command.
+  const oversized = new Uint8Array(REQUEST_LIMITS.argumentBytesMax + 1);
+  const longValue = await cluster.connect().call(bytes("k"), ["SET", "k", oversized]);
   expect(longValue).toBeInstanceOf(RespError);
   expect((longValue as RespError).message).toMatch(new RegExp(`${REQUEST_LIMITS.argumentBytesMax}`));
   expect(await connections.call(bytes("k"), ["EXISTS", "k"])).toBe(0);
