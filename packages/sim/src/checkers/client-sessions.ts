@@ -24,13 +24,20 @@ export class ClientSessionModel {
     return this.#sessions.has(id);
   }
 
-  /** Expires idle sessions at the start of an entry. Sessions age by log time, but by a bounded step per entry. */
-  begin(logTimeMs: number): void {
+  /**
+   * Expires idle sessions at the start of an entry. Sessions age by log time, but by a bounded step per entry. Returns
+   * false if an error of `uncertaintyMs` in the log times could change which sessions expire.
+   */
+  begin(logTimeMs: number, uncertaintyMs: number): boolean {
     this.#nowMs += Math.min(logTimeMs - this.#seenMs, SESSION_STEP_MS_MAX);
     this.#seenMs = logTimeMs;
+    let isCertain = true;
     for (const [id, { usedMs }] of this.#sessions) {
-      if (this.#nowMs - usedMs > this.#limits.idleMs) this.#sessions.delete(id);
+      const overdueMs = this.#nowMs - usedMs - this.#limits.idleMs;
+      if (overdueMs > -uncertaintyMs && overdueMs <= uncertaintyMs) isCertain = false;
+      if (overdueMs > 0) this.#sessions.delete(id);
     }
+    return isCertain;
   }
 
   open(id: number, base: number): void {

@@ -29,7 +29,11 @@ interface Session {
   readonly kept: Set<number>;
   last: number;
   ackedBelow: number;
+  /** The bounds of the log time at which the session was last used. */
   usedMs: number;
+  usedMsMax: number;
+  /** The session may have expired or been evicted, depending on log times that the model knows only as bounds. */
+  mayBeDropped: boolean;
 }
 
 /** A client command in an entry. */
@@ -38,6 +42,8 @@ interface Logged {
   readonly name: string;
   /** The model of its session lets the command run. */
   readonly isDue: boolean;
+  /** The replicas may have dropped the command's session. */
+  readonly mayBeDropped: boolean;
   readonly chain: number;
   /** The session and sequence number, if the session is a client's own. */
   readonly number: string | undefined;
@@ -72,7 +78,8 @@ interface Group {
   /** Where each number of a client's session has run. */
   readonly places: Map<string, Place>;
   /**
-   * A batch of the coordinator has used clients' sessions here, which changes them in ways that the log does not show.
+   * A batch of the coordinator has used clients' sessions here, or may have changed whether one has expired.
+   * The log does not show those changes.
    */
   sharesSessions: boolean;
   /** The index at which each command took effect, by session and sequence number. */
@@ -84,7 +91,14 @@ interface Group {
   /** The parts of the large commands that have not run, by id. */
   readonly parts: Map<string, Uint8Array[]>;
   next: number;
+  /**
+   * The bounds of the log time. A shard that votes for a batch advances its log time to that of the batch, and the log
+   * does not show the vote.
+   */
   logTimeMs: number;
+  logTimeMsMax: number;
+  /** The greatest difference between those bounds so far. */
+  uncertaintyMs: number;
 }
 
 /**
@@ -113,8 +127,9 @@ export class SessionTable {
     state.next += 1;
     if (entry.kind !== EntryKind.normal || entry.data.length === 0) return changes;
     const commands = commandsOf(state, entry, (command, place) => {
-      runOperation(state, command, place, changes, this.#twoPhase.mayHoldLocks(group));
-      state.sharesSessions ||= hasClientReplies(command);
+      const mayBeRefused = this.#twoPhase.mayHoldLocks(group) || mayBeDropped(state, command);
+      runOperation(state, command, place, changes, mayBeRefused);
+      notePrepare(state, command);
       const batch = this.#twoPhase.committed(group, entry.term, command);
       if (batch === undefined) return;
       for (const database of batch.flushes) changes.flushes.push({ place, database: state.databases[database] });
@@ -180,6 +195,8 @@ export class SessionTable {
         parts: new Map(),
         next: BOOTSTRAP.index + 1,
         logTimeMs: 0,
+        logTimeMsMax: 0,
+        uncertaintyMs: 0,
       };
       this.#groups.set(id, group);
     }
@@ -188,8 +205,8 @@ export class SessionTable {
 }
 
 /** A command that is due may still be refused before it runs: in a broken chain, or if a batch has taken its number. */
-function mustRun({ referred, sharesSessions }: Group, { isDue, chain, number }: Logged): boolean {
-  if (!isDue || (chain !== NO_CHAIN && referred.has(chain))) return false;
+function mustRun({ referred, sharesSessions }: Group, { isDue, mayBeDropped, chain, number }: Logged): boolean {
+  if (!isDue || mayBeDropped || (chain !== NO_CHAIN && referred.has(chain))) return false;
   return !sharesSessions || (chain === NO_CHAIN && number === undefined);
 }
 
@@ -199,9 +216,28 @@ function mayRun({ referred, sharesSessions, places }: Group, { isDue, number }: 
   return (isDue || sharesSessions || referred.size > 0) && (places.get(number) ?? place) >= place;
 }
 
-const hasClientReplies = ({ opcode, args }: CommandView): boolean =>
-  (opcode === Opcode.prepare || opcode === Opcode.prepareGrowing) &&
-  PREPARE_CODEC.decode(args[0] as Uint8Array).changes.replies.length > 0;
+const mayBeDropped = ({ sessions }: Group, { session }: CommandOrigin): boolean =>
+  sessions.get(session)?.mayBeDropped === true;
+
+function notePrepare(group: Group, { opcode, args }: CommandView): void {
+  if (opcode !== Opcode.prepare && opcode !== Opcode.prepareGrowing) return;
+  const { timeMs, changes } = PREPARE_CODEC.decode(args[0] as Uint8Array);
+  group.sharesSessions ||= changes.replies.length > 0;
+  group.logTimeMsMax = Math.max(group.logTimeMsMax, timeMs);
+}
+
+/** Advances the log time at the start of an entry, and expires idle sessions. */
+function beginEntry(group: Group, entryMs: number): void {
+  group.logTimeMs = Math.max(group.logTimeMs, entryMs);
+  group.logTimeMsMax = Math.max(group.logTimeMsMax, entryMs);
+  group.uncertaintyMs = Math.max(group.uncertaintyMs, group.logTimeMsMax - group.logTimeMs);
+  const { sessions, logTimeMs, logTimeMsMax, limits } = group;
+  for (const [id, session] of sessions) {
+    if (logTimeMs - session.usedMsMax > limits.idleMs) sessions.delete(id);
+    else if (logTimeMsMax - session.usedMs > limits.idleMs) session.mayBeDropped = true;
+  }
+  if (!group.clients.begin(logTimeMs, group.uncertaintyMs)) group.sharesSessions = true;
+}
 
 function broken(group: GroupId, index: number, by: string, ran: string, due: readonly Logged[]): Violation {
   const names = due.map(({ name }) => name).join();
@@ -220,11 +256,7 @@ export interface Flush {
 function commandsOf(group: Group, entry: Entry, onDue: (command: CommandView, place: Place) => void): Logged[] {
   const decoder = new EntryDecoder();
   decoder.open(entry.data, `index ${entry.index}`);
-  group.logTimeMs = Math.max(group.logTimeMs, decoder.logTimeMs);
-  for (const [id, { usedMs }] of group.sessions) {
-    if (group.logTimeMs - usedMs > group.limits.idleMs) group.sessions.delete(id);
-  }
-  group.clients.begin(group.logTimeMs);
+  beginEntry(group, decoder.logTimeMs);
   const commands: Logged[] = [];
   for (let position = 0; decoder.next(); position += 1) {
     const { command } = decoder;
@@ -234,7 +266,8 @@ function commandsOf(group: Group, entry: Entry, onDue: (command: CommandView, pl
     if (isDue) onDue(command, entry.index * PLACES + position);
     const name = commandByOpcode(opcode)?.name;
     const number = isFromClient ? `${session} ${sequence}` : undefined;
-    if (name !== undefined) commands.push({ position, name, isDue, chain, number });
+    if (name !== undefined)
+      commands.push({ position, name, isDue, mayBeDropped: mayBeDropped(group, command), chain, number });
   }
   return commands;
 }
@@ -296,12 +329,23 @@ function swap(databases: number[], one: number, other: number): void {
 }
 
 /** Opens a session. A full table evicts the least recently used session, with the lowest id breaking ties. */
-function openSession({ sessions, logTimeMs, limits }: Group, id: number): void {
-  if (sessions.size >= limits.sessionsMax) {
-    const byUse = [...sessions].sort(([left, { usedMs }], [right, other]) => usedMs - other.usedMs || left - right);
-    sessions.delete(byUse[0]?.[0] as number);
+function openSession({ sessions, logTimeMs, logTimeMsMax, limits }: Group, id: number): void {
+  if (sessions.size >= limits.sessionsMax) evict(sessions);
+  const used = { usedMs: logTimeMs, usedMsMax: logTimeMsMax };
+  sessions.set(id, { kept: new Set(), last: 0, ackedBelow: 1, ...used, mayBeDropped: false });
+}
+
+/** If the model cannot tell which session the replicas evict, it keeps and marks every candidate. */
+function evict(sessions: Map<number, Session>): void {
+  const present = [...sessions].filter(([, { mayBeDropped }]) => !mayBeDropped);
+  const candidates = present.filter(
+    ([id, { usedMs }]) => !present.some(([other, { usedMsMax }]) => (usedMsMax - usedMs || other - id) < 0),
+  );
+  const isCertain = candidates.length === 1 && present.length === sessions.size;
+  for (const [id, session] of candidates) {
+    if (isCertain) sessions.delete(id);
+    else session.mayBeDropped = true;
   }
-  sessions.set(id, { kept: new Set(), last: 0, ackedBelow: 1, usedMs: logTimeMs });
 }
 
 /**
@@ -314,6 +358,7 @@ function isDue(group: Group, id: number, sequence: number, ackedBelow: number): 
   const session = sessions.get(id);
   if (session === undefined) return false;
   session.usedMs = logTimeMs;
+  session.usedMsMax = group.logTimeMsMax;
   session.ackedBelow = Math.max(session.ackedBelow, Math.min(ackedBelow, session.last + 1));
   for (const kept of session.kept) if (kept < session.ackedBelow) session.kept.delete(kept);
   if (sequence !== session.last + 1 || session.kept.size >= limits.repliesMax) return false;
