@@ -28,7 +28,7 @@ test("strings, numbers and TTLs", async () => {
   expect(await client.timeToLive("short")).toBeGreaterThan(1_000);
   expect(await client.expire("short", Number.POSITIVE_INFINITY)).toBe(true);
   expect([await client.timeToLive("short"), await client.timeToLive("none")]).toEqual([Number.POSITIVE_INFINITY, null]);
-  await expect(client.put("k".repeat(5_000), "v")).rejects.toMatchObject({ name: "TooLarge", mayHaveHappened: false });
+  await expect(client.put("k".repeat(20_000), "v")).rejects.toMatchObject({ name: "TooLarge", mayHaveHappened: false });
   await expect(client.increment("text")).rejects.toMatchObject({ name: "Refused" });
 });
 
