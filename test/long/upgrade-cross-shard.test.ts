@@ -117,9 +117,9 @@ function probesOf({ set, hash, zset, list, string }: Keys["targets"]): Command[]
 const UNORDERED = new Set(["sunion", "sinter", "sdiff", "smembers", "hkeys"]);
 
 function shown(value: RespValue, name = ""): string {
-  if (value instanceof Uint8Array) return `"${Buffer.from(value)}"`;
+  if (value instanceof Uint8Array) return `"${Buffer.from(value).toString()}"`;
   if (value instanceof RespError) return `(error) ${value.message}`;
-  if (!Array.isArray(value)) return String(value);
+  if (!Array.isArray(value)) return typeof value === "object" ? JSON.stringify(value) : String(value);
   const items = value.map((item) => shown(item));
   return `[${(UNORDERED.has(name) ? items.sort() : items).join(" ")}]`;
 }

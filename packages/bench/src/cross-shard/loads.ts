@@ -60,7 +60,7 @@ export async function measure(
     for (let sentMs = fromMs; sentMs < fromMs + seconds * 1_000; sentMs = performance.now()) {
       const replies = await Promise.all(operation().map((command) => connection.call(command)));
       const failure = replies.flat().find((reply) => reply === null || reply instanceof RespError);
-      if (failure !== undefined) throw new Error(`an operation got the reply ${failure}`);
+      if (failure !== undefined) throw new Error(`an operation got the reply ${failure?.message ?? "nil"}`);
       latencies.push(performance.now() - sentMs);
     }
   };

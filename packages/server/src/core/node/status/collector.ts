@@ -62,7 +62,10 @@ export class StatusCollector {
     this.#self = self;
     this.#deps = deps;
     this.#lockTimer = new LockTimer(deps.replicas);
-    deps.loop.onTick((nowMs) => void this.#lockTimer.tick(nowMs));
+    deps.loop.onTick((nowMs) => {
+      this.#lockTimer.tick(nowMs);
+      return undefined;
+    });
   }
 
   /** The latency monitor polls these on every tick, so they are available without collecting a model. */
