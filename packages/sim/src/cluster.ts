@@ -13,8 +13,11 @@ import { World } from "./world/index.ts";
 
 const WASM = new URL("../../server/wasm/raft-core.wasm", import.meta.url);
 const WASM_FOLDER = new URL("../../server/wasm/", import.meta.url);
-/** Some scripts loop forever. With the production limit, they would dominate the time of a run. */
-const SCRIPT_INSTRUCTIONS_MAX = 50_000;
+/**
+ * Some scripts loop forever. With the production limit, they would dominate the time of a run. The modelled scripts
+ * must not reach this limit, and need over 100 instructions for each element of a collection.
+ */
+const SCRIPT_INSTRUCTIONS_MAX = 200_000;
 /**
  * All nodes of all clusters share one engine, because each engine reserves memory. This is safe because a script's
  * execution does not depend on earlier ones.
