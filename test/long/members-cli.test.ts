@@ -48,7 +48,8 @@ test("without a quorum, each command says so and none blames the version or the 
     return groups;
   };
   const newest = { level: (await cluster.status()).nodes[0]?.levels?.newest };
-  await expect.poll(replicaLevels).toMatchObject([newest, newest]);
+  // The groups are the meta group, the shard and the coordinator.
+  await expect.poll(replicaLevels).toMatchObject([newest, newest, newest]);
   await Promise.all([cluster.kill("node-2"), cluster.kill("node-3")]);
   await expect.poll(async () => (await cluster.status()).groups.some(({ leader }) => leader !== undefined)).toBe(false);
 

@@ -54,7 +54,8 @@ async function upgrade(options: UpgradeOptions): Promise<ExitCode> {
   const untilMs = performance.now() + FINISH_MS_MAX;
   while (performance.now() < untilMs) {
     const now = await clusterStatus(options);
-    if (isFinished(now)) {
+    // The new coordinator must be able to serve the operator's next command.
+    if (isFinished(now) && now.coordinator?.leader !== undefined) {
       process.stdout.write(describe(now));
       return EXIT.ok;
     }
@@ -65,7 +66,7 @@ async function upgrade(options: UpgradeOptions): Promise<ExitCode> {
 }
 
 const isFinished = ({ groups, coordinator }: ClusterStatus): boolean =>
-  groups.every(({ level }) => level === LEVEL_NEWEST) && coordinator?.leader !== undefined;
+  groups.every(({ level }) => level === LEVEL_NEWEST) && coordinator !== undefined;
 
 /** Sends the request to one node, which informs the others. Returns the reason if the node rejects it. */
 async function finish({ nodes }: ClusterStatus, options: UpgradeOptions): Promise<string | undefined> {
