@@ -10,8 +10,8 @@ const FREE_MEMORY_SHARE = 1 / 8;
 const PAGE_BYTES_MIN = 4_096;
 
 /**
- * Asks for further pages of the values that miss some. Some commands find only one missing page in each run. The number
- * of pages doubles with each round while there is memory, so that they need a logarithmic number of rounds.
+ * Prefetches pages of the values that have had a page miss. Some commands find only one missing page per run.
+ * The prefetch doubles in each round while there is memory, so such commands need a logarithmic number of rounds.
  */
 export function prefetchPages(entries: readonly CachedKey[], round: number, freeBytes: number): void {
   if (round < FIRST_ROUND) return;

@@ -128,7 +128,7 @@ export interface StateMachine {
   readonly reads: StateReader;
   /** The batch of the coordinator that holds locks in this shard. */
   readonly heldBatch?: HeldBatch | undefined;
-  /** The commit records, which only the coordinator's group has any of. */
+  /** The commit records. Only the coordinator's group stores them. */
   readonly decisions?: Decisions;
   /** The state has more than its system rows: keys, or pages that wait for garbage collection. */
   readonly hasRows: boolean;

@@ -13,8 +13,8 @@ export interface Offer extends Pick<ForwardReply, "id" | "scriptCalls"> {
 }
 
 /**
- * What a reply belongs to. The reply of a client's read is replaced by an error if the node has no memory for it. That
- * of a write waits for memory but is never replaced. That of an internal request does not even wait, because other
+ * The kind of request that a reply answers. A client's read gets an error if the node has no memory for its reply.
+ * A write's reply waits for memory but is never replaced. An internal request's reply does not wait, because other
  * requests depend on it, and its sender limits its size.
  */
 export type ReplyOwner = "read" | "write" | "internal";

@@ -6,7 +6,7 @@ const SCRIPT_ROUTES_MAX = 4_096;
 export const DIRECT_RUNS_MAX = 256;
 /** A script is expected to stay in its shard after it has done so this many times in a row. */
 export const LOCAL_RUNS_MIN = 100;
-/** Of a longer script, only this many evenly spaced bytes are hashed. */
+/** The hash of a script covers at most this many bytes, evenly spaced. */
 const HASHED_BYTES_MAX = 256;
 /** The id of a command that is not a script. */
 export const NO_SCRIPT = 0;
