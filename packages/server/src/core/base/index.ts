@@ -43,7 +43,16 @@ export { MARKS, type Mark, mark, observeMarks } from "./marks.ts";
 export * from "./memory-budget.ts";
 export { RateLimitedLog } from "./rate-limited-log.ts";
 export * from "./request-limits.ts";
-export { DATABASES, databaseOf, hashSlotOf, inAnySlots, inDatabase, isInAnySlots } from "./slots.ts";
+export {
+  DATABASES,
+  databaseOf,
+  hashSlotOf,
+  inAnySlots,
+  inDatabase,
+  isInAnySlots,
+  isInRange,
+  type SlotRange,
+} from "./slots.ts";
 export { BumpAllocator, smallBytes, smallCopy } from "./small-buffers.ts";
 export * from "./string-limits.ts";
 export { latin1, latin1Bytes, mapKeyOf, utf8, utf8Bytes } from "./text.ts";

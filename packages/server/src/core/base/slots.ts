@@ -25,3 +25,12 @@ export const databaseOf = (slot: Slot): number => slot >>> DATABASE_SHIFT;
 /** Returns the slot with its database number replaced. */
 export const inDatabase = (database: number, slot: Slot): Slot =>
   toSlot((database << DATABASE_SHIFT) | (slot & (2 * SLOT_COUNT - 1)));
+
+/** Hash slots. Both bounds are inclusive, as in Redis. */
+export interface SlotRange {
+  readonly from: number;
+  readonly to: number;
+}
+
+export const isInRange = ({ from, to }: SlotRange, slot: Slot): boolean =>
+  hashSlotOf(slot) >= from && hashSlotOf(slot) <= to;

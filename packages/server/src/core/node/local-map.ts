@@ -4,6 +4,7 @@ import {
   type ClusterMap,
   type CurrentMap,
   encodeMap,
+  firstLayoutOf,
   isSuccessorOf,
   type NodeInfo,
 } from "../replication/cluster/index.ts";
@@ -18,6 +19,7 @@ export class LocalMap implements CurrentMap {
   readonly #links: Pick<PeerLinks, "send">;
   readonly #listeners: ((map: ClusterMap) => void)[] = [];
   readonly #groups: Uint32Array = new Uint32Array(SLOT_COUNT);
+  readonly #firstGroups: Uint32Array = new Uint32Array(SLOT_COUNT);
   #current: ClusterMap;
   /** Addresses from handshakes. They override the map's until the meta group has recorded them. */
   readonly #handshakeInfo: Map<NodeId, NodeInfo> = new Map();
@@ -52,6 +54,12 @@ export class LocalMap implements CurrentMap {
     return group === META_GROUP ? undefined : group;
   }
 
+  /** The owner in the cluster's first assignment of slots, which is the same in every version of the map. */
+  firstShardOf(slot: Slot): GroupId | undefined {
+    const group = this.#firstGroups[hashSlotOf(slot)] as GroupId;
+    return group === META_GROUP ? undefined : group;
+  }
+
   update(newer: ClusterMap): void {
     if (newer.version <= this.#current.version) return;
     // A meta replica that replays its log produces old maps again. Keep the newer users, so that a user whose access
@@ -59,9 +67,9 @@ export class LocalMap implements CurrentMap {
     const { users } = this.#current;
     const map = users !== undefined && usersVersionOf(newer) < users.version ? { ...newer, users } : newer;
     this.#current = map;
+    this.#index();
     for (const listener of this.#listeners) listener(map);
     for (const info of this.#handshakeInfo.values()) this.#overlay(info);
-    this.#index();
   }
 
   /** Records the addresses that a node reported in a handshake. */
@@ -94,6 +102,7 @@ export class LocalMap implements CurrentMap {
   }
 
   #index(): void {
+    for (const { from, to, group } of firstLayoutOf(this.#current)) this.#firstGroups.fill(group, from, to + 1);
     this.#groups.fill(META_GROUP);
     for (const shard of this.#current.shards) {
       for (const range of shard.slots) this.#groups.fill(shard.group, range.from, range.to + 1);

@@ -180,7 +180,7 @@ export class ReplicaHost implements HostingNode {
     const { map, requests } = this.#deps;
     return {
       engine: this.#options.scripts,
-      shardOf: (slot: Slot) => map.shardOf(slot),
+      shardOf: (slot: Slot) => map.firstShardOf(slot),
       onEffect: (effect) => this.#onScriptEffect(effect),
       isTracing: () => requests.isTracing,
       meter: this.#deps.busy.meter,

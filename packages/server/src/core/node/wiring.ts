@@ -120,6 +120,7 @@ export function wireNode(options: NodeOptions): NodeComponents {
     ...base,
     requests: () => requests,
     scripts: () => host.scripts,
+    proposeEdit: (edit, complete) => mapChanges.proposeEdit(edit, complete),
     commandLimits: options.shardLimits?.command ?? COMMAND_LIMITS,
     batchBytesMax: options.batchBytesMax ?? BATCH_BYTES_DEFAULT,
   });

@@ -106,6 +106,7 @@ export {
   type ShardOf,
   validateCommand,
 } from "./validate.ts";
+export { versionOf } from "./watch.ts";
 export {
   checkFlushMode,
   databasesToSwap,

@@ -150,6 +150,8 @@ export interface CommandContext {
    * level 3.
    */
   lastSwapOf(slot: Slot): number;
+  /** What WATCH adds to the versions of a slot. Versions are positions in one shard's log, so it changes when the slot moves. */
+  versionOffsetOf?(slot: Slot): number;
   /**
    * Charges the command for work that it is about to do, in bytes scanned or the equivalent. Row lookups are charged
    * automatically. If this returns false, the work limit is exceeded and the handler must return `NOT_RESIDENT`.

@@ -3,6 +3,7 @@ import { nextExpiryOf, PageMissing } from "../../storage/btree/index.ts";
 import { type RowHead, RowKind } from "../../storage/store/index.ts";
 import { Hash } from "./collections/hash-value.ts";
 import { integer } from "./replies.ts";
+import { slotFor } from "./slots.ts";
 import type { Transaction } from "./transaction-format.ts";
 import { type CommandContext, NOT_RESIDENT, type Reply } from "./types.ts";
 
@@ -10,8 +11,12 @@ import { type CommandContext, NOT_RESIDENT, type Reply } from "./types.ts";
  * Returns the version that WATCH records for a key, or 0 if the key does not exist. One script can write a key in two
  * databases with the same row version, so SWAPDB counts as a write of every key in both.
  */
-const versionOf = (context: CommandContext, slot: Slot, row: RowHead | null): number =>
-  row === null ? 0 : Math.max(row.version, context.lastSwapOf(slot));
+export const versionOf = (
+  context: Pick<CommandContext, "lastSwapOf" | "versionOffsetOf">,
+  slot: Slot,
+  row: RowHead | null,
+): number =>
+  row === null ? 0 : Math.max(row.version, context.lastSwapOf(slot)) + (context.versionOffsetOf?.(slot) ?? 0);
 
 /**
  * Returns the time at which the next field of a hash expires, or 0 if none will. A field expires without a write, so
@@ -41,7 +46,7 @@ export function watch(context: CommandContext, slot: Slot, keys: readonly Uint8A
   for (const key of keys) {
     const row = context.head(slot, key);
     if (row === undefined) isComplete = false;
-    else items.push(integer(versionOf(context, slot, row)));
+    else items.push(integer(versionOf(context, slotFor(slot, key), row)));
     if (row?.kind !== RowKind.hash || context.level < LEVEL_3) continue;
     const expiryMs = nextFieldExpiry(context, slot, key);
     if (expiryMs === undefined) isComplete = false;
@@ -63,7 +68,7 @@ export function isUnchanged(
     const at = database === undefined ? slot : context.slotIn(database, slot);
     const row = context.head(at, key);
     if (row === undefined) isKnown = false;
-    else if (versionOf(context, at, row) !== version) return false;
+    else if (versionOf(context, slotFor(at, key), row) !== version) return false;
   }
   return isKnown ? true : undefined;
 }

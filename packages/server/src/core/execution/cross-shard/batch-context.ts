@@ -40,8 +40,7 @@ class BatchPages extends ShardPages {
   }
 
   override seedsOf(slot: Slot): readonly [number, number] {
-    const { shards } = this.#deps;
-    return shards.seedsOf(shards.shardOf(slot));
+    return this.#deps.shards.seedsOf(slot);
   }
 
   override allocateValueId(): number {

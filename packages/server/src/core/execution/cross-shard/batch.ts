@@ -1,4 +1,4 @@
-import { assert, type GroupId, inAnySlots, mark } from "../../base/index.ts";
+import { assert, type GroupId, inAnySlots, META_GROUP, mark } from "../../base/index.ts";
 import type { Env } from "../../env/index.ts";
 import { type ErrorReply, err, errorReply, isWrite, NOT_RESIDENT, type Reply, replyBytes } from "../commands/index.ts";
 import { type Effect, type ScriptDependencies, ShardScripts } from "../scripting/index.ts";
@@ -27,7 +27,10 @@ const WRITES_TOO_LARGE = err(
   `a request over several shards may write ${CROSS_SHARD_WRITE_BYTES_MAX} bytes, including its reply; nothing was done. Give its keys one hash tag, or write less at once.`,
 );
 const shardDown = (group: GroupId): ErrorReply =>
-  errorReply("CLUSTERDOWN", `The request needs shard ${group}, which does not answer; it had no effect`);
+  errorReply(
+    "CLUSTERDOWN",
+    `The request needs ${group === META_GROUP ? "a shard" : `shard ${group}`}, which does not answer; it had no effect`,
+  );
 
 const NO_EFFECTS: readonly Effect[] = [];
 const NO_SHARDS: readonly GroupId[] = [];

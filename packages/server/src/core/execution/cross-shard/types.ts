@@ -31,12 +31,13 @@ export interface RequestResult {
 /** What the coordinator knows about the shards that own slots. */
 export interface Shards {
   readonly all: readonly GroupId[];
+  /** Returns META_GROUP, which counts as down, if the owner is unknown. */
   shardOf(slot: Slot): GroupId;
   /** The shard does not answer. Requests that need it fail, so that the others can go on. */
   isDown(group: GroupId): boolean;
   /** The shard's refusal, if its disk was nearly full a moment ago. */
   diskFullError(group: GroupId): ErrorReply | undefined;
-  seedsOf(group: GroupId): readonly [number, number];
+  seedsOf(slot: Slot): readonly [number, number];
 }
 
 /** The state of the request that is running, which all parts of a batch share. */

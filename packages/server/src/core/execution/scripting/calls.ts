@@ -294,8 +294,11 @@ const TOO_LARGE_TO_PUBLISH = err(
   `the name of a channel may have ${CHANNEL_BYTES_MAX} bytes, and a message ${VALUE_BYTES_MAX}; nothing was published`,
 );
 
-/** Every shard owns one range of slots. */
-export const hasOtherShards = (shardOf: ShardOf): boolean => shardOf(toSlot(0)) !== shardOf(toSlot(SLOT_COUNT - 1));
+export function hasOtherShards(shardOf: ShardOf): boolean {
+  const last = shardOf(toSlot(SLOT_COUNT - 1));
+  for (let slot = 0; slot < SLOT_COUNT; slot += 1) if (shardOf(toSlot(slot)) !== last) return true;
+  return false;
+}
 
 const isPublish = ({ name }: CommandSpec): boolean => name === "publish" || name === "spublish";
 

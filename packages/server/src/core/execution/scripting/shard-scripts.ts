@@ -50,7 +50,7 @@ const READ_TEXT_BYTES_MAX = 64 * 1024;
 /** The scripting dependencies that all shards of a node share. */
 export interface ScriptDependencies {
   readonly engine: ScriptEngine;
-  /** Looks a slot up in the cluster map. This is deterministic only because the slots of a shard never change. */
+  /** Must be deterministic. A node passes the first assignment of slots, and the state machine adds its own moves. */
   readonly shardOf: ShardOf;
   /** Receives the side effects of the scripts that this node proposed or ran as reads. */
   readonly onEffect: (effect: Effect) => void;

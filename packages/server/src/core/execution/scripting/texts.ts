@@ -41,6 +41,11 @@ export class ScriptTexts {
     return (this.#pinned.get(sha) ?? this.#evictable.get(sha))?.bytes;
   }
 
+  /** The evictable scripts come in LRU order. */
+  get all(): readonly { readonly sha: string; readonly bytes: Uint8Array; readonly pinned: boolean }[] {
+    return [...this.#pinned, ...this.#evictable].map(([sha, { bytes, pinned }]) => ({ sha, bytes, pinned }));
+  }
+
   /** The bytes of scripts that `pin` still accepts. */
   get pinnableBytes(): number {
     let left = SCRIPT_TEXTS_BYTES_MAX;

@@ -20,6 +20,13 @@ const CLIENT_SESSIONS_REPLY_BYTES_MAX: number = 64 * MIB;
 /** A session that keeps less than this may store another reply even when the total is reached. */
 const CLIENT_SESSION_REPLY_BYTES_FREE: number = 1 * KIB;
 
+/** A lower base may have been chosen by several clients, so it does not identify a session. */
+const RANDOM_BASE_MIN: number = 2 ** 32;
+/** A session that has come from another shard has this id plus its base, because its old id may be given out here. */
+const ADOPTED_IDS: number = 2 ** 52;
+
+const bucketOf = (number: number): number => Math.floor(number / 2 ** 32);
+
 const PREFIX = "client-session:";
 /** A sequence number this far ahead belongs to a session of another cluster that happens to have the same id. */
 export const FAR_AHEAD: number = 2 ** 24;
@@ -99,6 +106,8 @@ export class ClientSessions {
   readonly #limits: ClientSessionLimits;
   #clock: SessionClock;
   #replyBytes = 0;
+  /** The sessions with a random base, by `bucketOf` their base. */
+  readonly #byBase: Map<number, Set<ClientSession>> = new Map();
 
   static readonly rowPrefix: string = PREFIX;
 
@@ -136,7 +145,7 @@ export class ClientSessions {
       );
     }
     if (this.#sessions.size === 0) this.#clock.reset();
-    this.#sessions.set(id, {
+    this.#add({
       id,
       base,
       ackedBelow: base + 1,
@@ -146,6 +155,58 @@ export class ClientSessions {
     });
     this.#changed.add(id);
     return { type: "integer", value: id };
+  }
+
+  #add(session: ClientSession): void {
+    this.#sessions.set(session.id, session);
+    this.#replyBytes += session.replyBytes;
+    if (session.base < RANDOM_BASE_MIN) return;
+    const bucket = this.#byBase.get(bucketOf(session.base)) ?? new Set();
+    this.#byBase.set(bucketOf(session.base), bucket.add(session));
+  }
+
+  /**
+   * Returns the id under which this shard keeps the session of a sequence number. A client goes on using the id that
+   * another shard has given it when its slots move, but its numbers follow a random base, which identifies the session.
+   */
+  resolve(id: number, sequence: number): number {
+    const named = this.#sessions.get(id);
+    if (named !== undefined && isNumberOf(named, sequence)) return id;
+    return this.#nearBase(sequence, (session) => isNumberOf(session, sequence))?.id ?? id;
+  }
+
+  /** Of several matches it returns the one with the lowest id, because the order of a bucket differs between replicas. */
+  #nearBase(number: number, matches: (session: ClientSession) => boolean): ClientSession | undefined {
+    const near = [0, 1].flatMap((below) => [...(this.#byBase.get(bucketOf(number) - below) ?? [])]);
+    return near.filter(matches).sort((left, right) => left.id - right.id)[0];
+  }
+
+  /** The sessions that another shard can adopt, as their rows. */
+  rows(): Uint8Array[] {
+    return [...this.#sessions.values()].filter(({ base }) => base >= RANDOM_BASE_MIN).map(encodeSession);
+  }
+
+  /** Adds a session of the shard from which slots have come. A session with the same base is the same client's. */
+  adopt(row: Uint8Array): void {
+    const { base, ackedBelow, replies } = decodeSession(row);
+    if (this.#sessions.size === 0) this.#clock.reset();
+    const known = this.#nearBase(base, (session) => session.base === base);
+    const id = known?.id ?? ADOPTED_IDS + (base % ADOPTED_IDS);
+    const acknowledged = Math.max(ackedBelow, known?.ackedBelow ?? 0);
+    const kept = [...(replies ?? []), ...(known?.replies ?? [])].filter(([sequence]) => sequence >= acknowledged);
+    const merged = new Map(kept);
+    const replyBytes = [...merged.values()].reduce((bytes, { length }) => bytes + length, 0);
+    if (this.#sessions.has(id)) this.#drop(id);
+    const usedMs = this.#clock.nowMs;
+    this.#add({
+      id,
+      base,
+      ackedBelow: acknowledged,
+      usedMs,
+      replyBytes,
+      replies: merged.size > 0 ? merged : undefined,
+    });
+    this.#changed.add(id);
   }
 
   /** Closes a session at its client's request. */
@@ -159,8 +220,7 @@ export class ClientSessions {
    */
   admit(id: number, sequence: number, ackedBelow: number): Reply | undefined {
     const session = this.#sessions.get(id);
-    const isOthers = session === undefined || sequence <= session.base || sequence > session.ackedBelow + FAR_AHEAD;
-    if (isOthers) {
+    if (session === undefined || !isNumberOf(session, sequence)) {
       mark("client session: unknown");
       return errorReply(SESSION_ERROR.unknown, `session ${id} is not open here, or has other numbers`);
     }
@@ -211,8 +271,7 @@ export class ClientSessions {
     }
     found.sort((left, right) => left.usedMs - right.usedMs || left.id - right.id);
     for (const session of found) {
-      this.#sessions.set(session.id, session);
-      this.#replyBytes += session.replyBytes;
+      this.#add(session);
     }
     const clock = row(CLOCK);
     if (found.length > 0 && clock !== undefined) this.#clock = SessionClock.decode(clock);
@@ -265,8 +324,13 @@ export class ClientSessions {
     this.#replyBytes -= session.replyBytes;
     this.#sessions.delete(id);
     this.#changed.add(id);
+    const bucket = this.#byBase.get(bucketOf(session.base));
+    if (bucket?.delete(session) === true && bucket.size === 0) this.#byBase.delete(bucketOf(session.base));
   }
 }
+
+const isNumberOf = ({ base, ackedBelow }: ClientSession, sequence: number): boolean =>
+  sequence > base && sequence <= ackedBelow + FAR_AHEAD;
 
 function encodeSession({ id, base, ackedBelow, usedMs, replyBytes, replies }: ClientSession): Uint8Array {
   const out = new ByteWriter(48 + replyBytes + (replies?.size ?? 0) * 12);

@@ -46,6 +46,20 @@ export class KeyCounts {
   readonly #databases: (DatabaseCounts | undefined)[] = [new DatabaseCounts()];
   /** The numbers of the rows that have changed since the last flush. */
   readonly #dirty: Set<number> = new Set();
+  readonly #excludes: (slot: Slot) => boolean;
+
+  /** The keys of slots that the shard does not own are counted per slot, but appear in no answer except `expiring`. */
+  constructor(excludes: (slot: Slot) => boolean = () => false) {
+    this.#excludes = excludes;
+  }
+
+  /** Must be called when the shard's slots have changed. */
+  recount(): void {
+    for (const counts of this.#databases) {
+      if (counts === undefined) continue;
+      counts.keys = counts.slots.reduce((sum, count, at) => sum + (this.#excludes(toSlot(at)) ? 0 : count), 0);
+    }
+  }
 
   get total(): number {
     return this.#databases.reduce((sum, database) => sum + (database?.keys ?? 0), 0);
@@ -68,6 +82,7 @@ export class KeyCounts {
   }
 
   of(slot: Slot): number {
+    if (this.#excludes(slot)) return 0;
     return this.#databases[databaseOf(slot)]?.slots[hashSlotOf(slot)] ?? 0;
   }
 
@@ -87,7 +102,7 @@ export class KeyCounts {
     const count = (counts.slots[at] as number) + by;
     assert(count >= 0, "a slot's key count is not negative");
     counts.slots[at] = count;
-    counts.keys += by;
+    if (!this.#excludes(slot)) counts.keys += by;
     this.#dirty.add(database * ROWS_PER_DATABASE + Math.floor(at / SLOTS_PER_ROW));
   }
 
@@ -97,7 +112,7 @@ export class KeyCounts {
     let left = number;
     for (let at = 0; ; at += 1) {
       assert(at < SLOT_COUNT, "a key's number is below the number of keys");
-      left -= slots[at] as number;
+      if (!this.#excludes(toSlot(at))) left -= slots[at] as number;
       if (left < 0) return inDatabase(database, toSlot(at));
     }
   }
@@ -153,7 +168,7 @@ export class KeyCounts {
     for (let i = 0; i < SLOTS_PER_ROW; i += 1) {
       const count = view.getUint32(i * 4, true);
       counts.slots[first + i] = count;
-      counts.keys += count;
+      if (!this.#excludes(toSlot(first + i))) counts.keys += count;
     }
   }
 

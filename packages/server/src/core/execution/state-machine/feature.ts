@@ -7,6 +7,7 @@ import type { AppliedState } from "./applied.ts";
 import type { CommandLimits } from "./command-limits.ts";
 import type { KeyCounts } from "./counts.ts";
 import type { CommandView } from "./entry.ts";
+import { type SlotOwnership } from "./moves/ownership.ts";
 import type { ShardOperation } from "./opcodes.ts";
 import type { RowContext } from "./row-context.ts";
 import { type ParticipantState } from "./two-phase/participant-state.ts";
@@ -57,6 +58,7 @@ export interface ShardState {
   readonly context: RowContext;
   readonly limits: CommandLimits;
   readonly participant: ParticipantState;
+  readonly ownership: SlotOwnership;
 }
 
 /** Background work of a shard's leader. A job changes the state only by proposing log operations. */

@@ -64,6 +64,8 @@ export {
   FETCH,
   FINISH,
   FLUSH,
+  IMPORT_ROWS,
+  IMPORT_ROWS_GROWING,
   LOCK,
   MAP_VERSION,
   MEMBERS,
@@ -86,6 +88,7 @@ export {
   decodeKeyPageReply,
   decodeKeyPageRequest,
   decodeKeyWait,
+  EXPORT_ROWS,
   encodeKeyOffer,
   encodeKeyPageReply,
   encodeKeyPageRequest,
@@ -106,6 +109,15 @@ export type { KeyWatch } from "./key-watch.ts";
 export { KeylessStateMachine } from "./keyless-state-machine.ts";
 export { KeyspaceStatistics } from "./keyspace-statistics.ts";
 export { decodeLevel, encodeLevel, LevelState } from "./level-state.ts";
+export * from "./moves/export-format.ts";
+export {
+  type OwnedRange,
+  SLOT_REPORT_CODEC,
+  type SlotReport,
+  TRANSFER_STEP_CODEC,
+  type TransferStep,
+} from "./moves/format.ts";
+export type { SlotSource } from "./moves/source.ts";
 export { newShardRows } from "./new-shard.ts";
 export { isClientCommand, isFromCoordinator, isKeyRead, Opcode } from "./opcodes.ts";
 export { decodeReply, encodeReply } from "./reply.ts";
@@ -119,10 +131,18 @@ export {
   type SessionLimits,
   Sessions,
 } from "./sessions.ts";
-export { type CommandKeyspace, type PageBudget, pageNumberOf, ShardPages, valueIdOfPage } from "./shard-pages.ts";
+export {
+  type CommandKeyspace,
+  PAGE_NAME_BYTES,
+  type PageBudget,
+  pageNumberOf,
+  ShardPages,
+  valueIdOfPage,
+} from "./shard-pages.ts";
 export { ShardStateMachine } from "./shard-state-machine.ts";
 export { SlicedRead, SlicedTransaction } from "./sliced-transaction.ts";
 export {
+  NO_CHANGES,
   ScriptAction,
   type ScriptChange,
   type SessionReply,

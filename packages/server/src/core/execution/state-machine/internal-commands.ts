@@ -46,6 +46,12 @@ export const PREPARE: CommandSpec = internal("batch.prepare", Opcode.prepare, 0,
 export const PREPARE_GROWING: CommandSpec = { ...PREPARE, opcode: Opcode.prepareGrowing, flags: ["write", "denyoom"] };
 export const DECIDE: CommandSpec = internal("batch.decide", Opcode.decide, 0, 3);
 export const FINISH: CommandSpec = internal("batch.finish", Opcode.finish, 0, 3);
+export const IMPORT_ROWS: CommandSpec = internal("slots.import", Opcode.importRows, 0, 3);
+export const IMPORT_ROWS_GROWING: CommandSpec = {
+  ...IMPORT_ROWS,
+  opcode: Opcode.importRowsGrowing,
+  flags: ["write", "denyoom"],
+};
 export const FETCH: CommandSpec = { ...LOCK, name: "batch.fetch", opcode: Opcode.fetch, flags: ["readonly"] };
 
 /** The argument of EXPIRE_FIELDS that follows the key. */
@@ -73,9 +79,9 @@ interface OperationTraits {
 const LEADER_ONLY: OperationTraits = { hasKey: false, forwarded: () => undefined };
 const forwardable = (forwarded: OperationTraits["forwarded"]): OperationTraits => ({ hasKey: false, forwarded });
 
-/** The handler decodes the argument, and replies with an error if that is malformed. */
-const withOneArgument = (spec: CommandSpec): OperationTraits =>
-  forwardable((args) => (args.length === 1 ? spec : undefined));
+/** The handler decodes the arguments, and replies with an error if they are malformed. */
+const withArguments = (count: number, spec: CommandSpec): OperationTraits =>
+  forwardable((args) => (args.length === count ? spec : undefined));
 
 const isPairOfDatabases = ([pair, ...rest]: readonly Uint8Array[]): boolean =>
   pair?.length === 2 && rest.length === 0 && pair.every((database) => database < DATABASES);
@@ -92,10 +98,12 @@ const TRAITS: Readonly<Record<ShardOperation, OperationTraits>> = {
   swap: forwardable((args) => (isPairOfDatabases(args) ? SWAP : undefined)),
   expireKey: { ...LEADER_ONLY, hasKey: true },
   expireFields: { ...LEADER_ONLY, hasKey: true },
-  lock: withOneArgument(LOCK),
-  prepare: withOneArgument(PREPARE),
-  prepareGrowing: withOneArgument(PREPARE_GROWING),
-  finish: withOneArgument(FINISH),
+  lock: withArguments(1, LOCK),
+  prepare: withArguments(1, PREPARE),
+  prepareGrowing: withArguments(1, PREPARE_GROWING),
+  finish: withArguments(1, FINISH),
+  importRows: withArguments(2, IMPORT_ROWS),
+  importRowsGrowing: withArguments(2, IMPORT_ROWS_GROWING),
   decide: LEADER_ONLY,
   time: LEADER_ONLY,
   refuse: LEADER_ONLY,

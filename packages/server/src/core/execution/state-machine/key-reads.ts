@@ -11,7 +11,9 @@ import {
   type Reply,
   slotFor,
 } from "../commands/index.ts";
+import { TRANSFER_STEP_CODEC } from "./moves/format.ts";
 import { Opcode } from "./opcodes.ts";
+import { tryDecode } from "./two-phase/handler.ts";
 
 /**
  * Internal reads about a shard's keys as a whole (docs/formats/messages.md). SCAN, KEYS, DBSIZE, RANDOMKEY, CLUSTER
@@ -36,7 +38,10 @@ export const RANDOM_KEY: CommandSpec = read("keys.random", Opcode.randomKey);
  */
 export const KEY_WAIT: CommandSpec = read("keys.wait", Opcode.keyWait);
 
-const KEY_READS = [KEY_PAGE, SHARD_KEYS, SLOT_KEYS, RANDOM_KEY, KEY_WAIT] as const;
+/** Returns the next chunk of a transfer of slots (`moves/format.ts`). The coordinator sends it. */
+export const EXPORT_ROWS: CommandSpec = read("slots.export", Opcode.exportRows);
+
+const KEY_READS = [EXPORT_ROWS, KEY_PAGE, SHARD_KEYS, SLOT_KEYS, RANDOM_KEY, KEY_WAIT] as const;
 
 /** Finds one of the reads above by its opcode. */
 export const keyReadOf = (opcode: number): CommandSpec | undefined => KEY_READS.find((spec) => spec.opcode === opcode);
@@ -95,6 +100,8 @@ export function decodeKeyPageRequest(args: readonly Uint8Array[]): KeyPageReques
 /** Whether the arguments are valid for the read. */
 export function keyReadFits(spec: CommandSpec, args: readonly Uint8Array[]): boolean {
   if (spec === KEY_WAIT) return keyWaitFits(args);
+  if (spec === EXPORT_ROWS)
+    return args.length === 1 && tryDecode(TRANSFER_STEP_CODEC, args[0] as Uint8Array) !== undefined;
   return spec === KEY_PAGE ? decodeKeyPageRequest(args) !== undefined : args.length === 0;
 }
 

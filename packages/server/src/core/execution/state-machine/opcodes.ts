@@ -55,6 +55,10 @@ export const ShardOpcode = {
   decide: 0xff33,
   /** Applies or discards a batch, and releases its locks. */
   finish: 0xff34,
+  /** Writes or deletes rows of slots that the shard does not own. */
+  importRows: 0xff36,
+  /** The same for rows that need more disk space. */
+  importRowsGrowing: 0xff37,
 } as const;
 
 export type ShardOperation = keyof typeof ShardOpcode;
@@ -83,12 +87,13 @@ const OtherOpcode = {
   slotKeys: 0xff13,
   randomKey: 0xff14,
   keyWait: 0xff15,
+  exportRows: 0xff16,
 } as const;
 
 export const Opcode: typeof ShardOpcode & typeof OtherOpcode = { ...ShardOpcode, ...OtherOpcode };
 
 /** Whether the opcode is one of the reads in `key-reads.ts`. */
-export const isKeyRead = (opcode: number): boolean => opcode >= Opcode.keyPage && opcode <= Opcode.keyWait;
+export const isKeyRead = (opcode: number): boolean => opcode >= Opcode.keyPage && opcode <= Opcode.exportRows;
 
 export const isClientCommand = (opcode: number): boolean => opcode < FIRST_INTERNAL_OPCODE;
 
@@ -96,4 +101,5 @@ export const isClientCommand = (opcode: number): boolean => opcode < FIRST_INTER
  * Whether the opcode is one that the coordinator sends to the shards. These messages are idempotent, and must never
  * wait behind clients' requests, which may in turn wait for them.
  */
-export const isFromCoordinator = (opcode: number): boolean => opcode >= Opcode.lock && opcode <= Opcode.fetch;
+export const isFromCoordinator = (opcode: number): boolean =>
+  (opcode >= Opcode.lock && opcode <= Opcode.importRowsGrowing) || opcode === Opcode.exportRows;

@@ -131,6 +131,11 @@ export class RowContext extends CommandBudget implements CommandContext, PageBud
     return this.#databases.lastSwapOf(databaseOf(slot));
   }
 
+  /** The offsets of eight epochs in a row lie far apart, and below the versions of the coordinator's batches. */
+  versionOffsetOf(slot: Slot): number {
+    return (((this.pages.ownership?.historyOf(slot)?.epoch ?? 1) - 1) % 8) * 2 ** 49;
+  }
+
   setClock(logTimeMs: number, nowMs: number): void {
     this.#logTimeMs = logTimeMs;
     this.nowMs = nowMs;
@@ -164,7 +169,7 @@ export class RowContext extends CommandBudget implements CommandContext, PageBud
 
   get(given: Slot, key: Uint8Array): Row | null | undefined {
     const slot = slotFor(given, key);
-    if (!this.chargeRow() || this.#isLocked(slot, key)) return undefined;
+    if (!this.chargeRow() || this.#isUnavailable(slot, key)) return undefined;
     const row = this.#keyspace.get(slot, key, !this.pages.isReplySelfContained);
     this.#lastKey = key;
     this.#lastSlot = slot;
@@ -204,8 +209,10 @@ export class RowContext extends CommandBudget implements CommandContext, PageBud
     this.valuesLeft = -1;
   }
 
-  #isLocked(slot: Slot, key: Uint8Array): boolean {
-    return this.locks?.blocksKey(slot, key) === true && this.referToCoordinator();
+  /** The key is locked, or its slot has moved away. */
+  #isUnavailable(slot: Slot, key: Uint8Array): boolean {
+    const isElsewhere = this.pages.ownership?.excludes(slot) === true;
+    return (isElsewhere || this.locks?.blocksKey(slot, key) === true) && this.referToCoordinator();
   }
 
   /** An expired row needs no fetch of its value. */
@@ -228,7 +235,7 @@ export class RowContext extends CommandBudget implements CommandContext, PageBud
 
   head(given: Slot, key: Uint8Array): RowHead | null | undefined {
     const slot = slotFor(given, key);
-    if (!this.chargeRow() || this.#isLocked(slot, key)) return undefined;
+    if (!this.chargeRow() || this.#isUnavailable(slot, key)) return undefined;
     const row = this.#keyspace.head(slot, key);
     if (row === undefined) {
       this.#missHead(slot, key);
@@ -252,7 +259,9 @@ export class RowContext extends CommandBudget implements CommandContext, PageBud
     const database = databaseOf(slot);
     const keys = this.#counts.keysIn(database) === 0 ? [] : this.keyLists.get(database);
     if (keys === undefined) this.keysNeeded = database;
-    return keys?.filter(({ expiresAtMs }) => this.isUnexpired(expiresAtMs));
+    return keys?.filter(
+      (key) => this.pages.ownership?.excludes(key.slot) !== true && this.isUnexpired(key.expiresAtMs),
+    );
   }
 
   keyCount(slot: Slot): number | undefined {
@@ -266,7 +275,7 @@ export class RowContext extends CommandBudget implements CommandContext, PageBud
 
   exists(given: Slot, key: Uint8Array): boolean | undefined {
     const slot = slotFor(given, key);
-    if (!this.chargeRow() || this.#isLocked(slot, key)) return undefined;
+    if (!this.chargeRow() || this.#isUnavailable(slot, key)) return undefined;
     const expiresAtMs = this.#keyspace.expiryOf(slot, key);
     if (expiresAtMs === undefined) {
       this.#missHead(slot, key);

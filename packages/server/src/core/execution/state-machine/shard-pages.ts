@@ -25,23 +25,25 @@ import {
 import type { Keyspace, RowNeed } from "../../storage/store/index.ts";
 import type { WorkMeter } from "../admission/index.ts";
 import type { CollectionPages } from "../commands/index.ts";
+import { type Cleared, type Cut, decodeCut, encodeCut, type GcWork, isEnough, itemName } from "./gc-items.ts";
+import { type SlotOwnership } from "./moves/ownership.ts";
 import { RecentPages } from "./recent-pages.ts";
 
 /** The system row with the id counter, the hash seeds and the bounds of the garbage collection queues. */
 const ROW = "values";
 /** The system row with the first value id that was given out at level 3. */
 export const EXCLUSIVE_IDS_ROW = "exclusive-ids";
-/** An item of a garbage collection queue is named by its number. The name of a page has 10 bytes. */
-const ITEM_NAME_BYTES = 8;
-/** One garbage collection step reads at most this many pages. */
-const GC_STEP_READS_MAX = 512;
-/** A step reads no further page once it has found this many to delete. One page has up to 454 children. */
-const GC_STEP_PAGES_MAX = 4_096;
+export const PAGE_NAME_BYTES = 10;
 
 /** The number of the queue's first item, and the number that the next item gets. */
 interface GcQueue {
   readonly first: number;
   readonly next: number;
+}
+
+interface ValueCounters {
+  readonly nextValueId: number;
+  readonly firstExclusiveId: number;
 }
 
 const NO_SLOT = toSlot(0);
@@ -92,7 +94,9 @@ export class ShardPages implements CollectionPages {
   readonly #budget: PageBudget;
   /** The sizes that apply from level 3 on. The simulator lowers them. */
   level3Paging: Paging = PAGING;
-  readonly #name: Uint8Array = new Uint8Array(10);
+  /** Undefined on the coordinator, which sees all slots. */
+  ownership: SlotOwnership | undefined;
+  readonly #name: Uint8Array = new Uint8Array(PAGE_NAME_BYTES);
   readonly #recent: RecentPages = new RecentPages();
   /**
    * The running command's reply holds no references into pages, so the pages that it reads may later be changed in
@@ -136,9 +140,20 @@ export class ShardPages implements CollectionPages {
     return this.#budget.charge(bytes);
   }
 
-  /** All slots of a shard have the same seeds. */
-  seedsOf(_slot: Slot): readonly [number, number] {
-    return this.#seeds;
+  /** A slot keeps the seeds of the shard that owned it first. */
+  seedsOf(slot: Slot): readonly [number, number] {
+    return this.ownership?.historyOf(slot)?.seeds ?? this.#seeds;
+  }
+
+  /** What a shard that gets slots from this one must pass to `adoptCounters`. */
+  get counters(): ValueCounters {
+    return { nextValueId: this.#nextValueId, firstExclusiveId: Math.min(this.#firstExclusiveId, this.#nextValueId) };
+  }
+
+  adoptCounters({ nextValueId, firstExclusiveId }: ValueCounters): void {
+    this.consumeId(nextValueId - 1);
+    this.#firstExclusiveId = Math.max(this.#firstExclusiveId, firstExclusiveId);
+    this.#isFirstExclusiveIdDirty = Number.isFinite(this.#firstExclusiveId);
   }
 
   /** Call this only while the shard has no collection, because the seeds decide the order of their elements. */
@@ -297,6 +312,28 @@ export class ShardPages implements CollectionPages {
     this.#isDirty = true;
   }
 
+  get gcItemCount(): number {
+    return [...this.#queues.values()].reduce((count, { first, next }) => count + next - first, 0);
+  }
+
+  /** Returns the items of all queues that are in memory, and reports the others as missing. */
+  gcItems(): (Cut & { readonly number: number })[] {
+    const items = [];
+    for (const [database, { first, next }] of this.#queues) {
+      for (let number = first; number < next; number += 1) {
+        const item = this.#find(inDatabase(database, NO_SLOT), itemName(number), false);
+        if (item) items.push({ ...decodeCut(item), number });
+      }
+    }
+    return items;
+  }
+
+  /** Leaves the pages of an item in the queue to another shard. */
+  emptyGcItem(database: number, number: number): void {
+    const at = inDatabase(database, NO_SLOT);
+    this.#keyspace.putPage(at, itemName(number), encodeCut({ slot: at, valueId: 0, pages: [] }));
+  }
+
   /** Runs one garbage collection step. Returns false, without effect, if a page is not in memory. */
   collectSome(): boolean {
     for (const [database, queue] of this.#queues) return this.#clearItems(database, queue);
@@ -397,58 +434,3 @@ const bigEndian = (bytes: Uint8Array, from: number, to: number): number => {
 /** These two take a page's name apart. */
 export const valueIdOfPage = (name: Uint8Array): number => bigEndian(name, 0, 6);
 export const pageNumberOf = (name: Uint8Array): number => bigEndian(name, 6, 10);
-
-function itemName(number: number): Uint8Array {
-  const name = new Uint8Array(ITEM_NAME_BYTES);
-  putU32BigEndian(name, 0, Math.floor(number / 2 ** 32));
-  putU32BigEndian(name, 4, number % 2 ** 32);
-  return name;
-}
-
-interface Cut {
-  readonly slot: Slot;
-  readonly valueId: number;
-  readonly pages: readonly UnlinkedPage[];
-}
-
-/** What remains of a queue item after a step, and the pages that the step deletes. */
-interface Cleared {
-  readonly cut: Cut;
-  readonly gone: readonly number[];
-}
-
-interface GcWork {
-  reads: number;
-  pages: number;
-  isMissing: boolean;
-}
-
-const isEnough = ({ reads, pages }: GcWork): boolean => reads >= GC_STEP_READS_MAX || pages >= GC_STEP_PAGES_MAX;
-
-const HAS_MORE = 1;
-const HAS_OVERFLOW_PAGES = 2;
-
-/** The format is u32 slot · u64 value id · (u32 page · u8 flags) for each page. */
-function encodeCut({ slot, valueId, pages }: Cut): Uint8Array {
-  const out = new ByteWriter(12 + pages.length * 5);
-  out.u32(slot);
-  out.u64(valueId);
-  for (const { page, hasMore, hasOverflowPages } of pages) {
-    out.u32(page);
-    out.u8((hasMore ? HAS_MORE : 0) | (hasOverflowPages ? HAS_OVERFLOW_PAGES : 0));
-  }
-  return out.copy();
-}
-
-function decodeCut(bytes: Uint8Array): Cut {
-  const input = new ByteReader(bytes);
-  const slot = input.u32() as Slot;
-  const valueId = input.u64();
-  const pages: UnlinkedPage[] = [];
-  while (input.remaining > 0) {
-    const page = input.u32();
-    const flags = input.u8();
-    pages.push({ page, hasMore: (flags & HAS_MORE) !== 0, hasOverflowPages: (flags & HAS_OVERFLOW_PAGES) !== 0 });
-  }
-  return { slot, valueId, pages };
-}

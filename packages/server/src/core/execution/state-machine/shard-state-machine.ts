@@ -1,4 +1,12 @@
-import { type Index, LEVEL_1, type Level, SherdError } from "../../base/index.ts";
+import {
+  type Index,
+  LEVEL_1,
+  type Level,
+  META_GROUP,
+  SherdError,
+  type Slot,
+  slot as toSlot,
+} from "../../base/index.ts";
 import type { Env } from "../../env/index.ts";
 import type { Entry } from "../../raft/index.ts";
 import type { FoundKey, Keyspace, RowNeed } from "../../storage/store/index.ts";
@@ -20,12 +28,15 @@ import { formatLevelFeature } from "./features/format-level.ts";
 import { pageGcFeature } from "./features/page-gc.ts";
 import { ParticipantFeature } from "./features/participant.ts";
 import { SessionFeature } from "./features/sessions.ts";
+import { SlotMoveFeature } from "./features/slot-moves.ts";
 import { StagingFeature } from "./features/staging.ts";
 import { byOpcode } from "./internal-commands.ts";
 import type { KeyWatch } from "./key-watch.ts";
 import { KeyspaceStatistics } from "./keyspace-statistics.ts";
 import { LevelState } from "./level-state.ts";
 import { APPLY_CLOCK_CHECK_BYTES, APPLY_COMMAND_BYTES, WARMED_FROM_KEYS } from "./limits.ts";
+import { SlotOwnership } from "./moves/ownership.ts";
+import { type SlotSource } from "./moves/source.ts";
 import { Opcode } from "./opcodes.ts";
 import { Prefetcher } from "./prefetcher.ts";
 import { Restarts } from "./restarts.ts";
@@ -45,6 +56,7 @@ interface Features {
   readonly all: readonly ShardFeature[];
   readonly sessions: SessionFeature;
   readonly decisions: DecisionFeature;
+  readonly moves: SlotMoveFeature;
   readonly staging: StagingFeature;
   readonly operationOf: (opcode: number) => OperationHandler | undefined;
 }
@@ -62,7 +74,8 @@ function featuresOf(state: CommandState, limits: ShardLimits): Features {
   const { texts } = state;
   const sessions = new SessionFeature(state, state.level, limits);
   const staging = new StagingFeature(state);
-  const participant = new ParticipantFeature(state, sessions);
+  const moves = new SlotMoveFeature(state, sessions);
+  const participant = new ParticipantFeature(state, sessions, moves);
   const decisions = new DecisionFeature(state, sessions);
   const scripts: ShardFeature = { operations: {}, save: ({ put, remove }) => texts.writeChanges(put, remove) };
   const all = [
@@ -73,11 +86,12 @@ function featuresOf(state: CommandState, limits: ShardLimits): Features {
     expiryFeature(state),
     pageGcFeature(state),
     staging,
+    moves,
     participant,
     decisions,
     scripts,
   ] as const;
-  return { all, sessions, decisions, staging, operationOf: byOpcode(mergedOperations(all)) };
+  return { all, sessions, moves, decisions, staging, operationOf: byOpcode(mergedOperations(all)) };
 }
 
 /**
@@ -116,11 +130,21 @@ export class ShardStateMachine implements StateMachine {
     dependencies?: ScriptDependencies,
   ) {
     const row = (name: string): Uint8Array | undefined => keyspace.system(name);
-    const [counts, databases, texts] = [new KeyCounts(), new Databases(), new ScriptTexts()];
+    const firstOwnerOf = dependencies?.shardOf ?? (() => keyspace.group);
+    const ownership = new SlotOwnership(
+      row,
+      (slot) => firstOwnerOf(slot) === keyspace.group,
+      () => this.#state.context.pages.seedsOf(toSlot(0)),
+    );
+    const counts = new KeyCounts((slot) => ownership.excludes(slot));
+    const [databases, texts] = [new Databases(), new ScriptTexts()];
     counts.load(keyspace.systemNames(""), row);
     databases.load(row(Databases.row));
     texts.load(keyspace.systemNames(ScriptTexts.rowPrefix), row);
-    const scripts = new ShardScripts(dependencies, texts);
+    // After a move, the shard knows only whether a slot is its own.
+    const shardOf = (slot: Slot) =>
+      ownership.hasMoved ? (ownership.excludes(slot) ? META_GROUP : keyspace.group) : firstOwnerOf(slot);
+    const scripts = new ShardScripts(dependencies && { ...dependencies, shardOf }, texts);
     const warmedFromKeys = limits.warmedFromKeys ?? WARMED_FROM_KEYS;
     this.applied = AppliedState.read(row);
     this.#state = {
@@ -131,6 +155,7 @@ export class ShardStateMachine implements StateMachine {
       databases,
       context: new RowContext(env, keyspace, counts, databases, scripts, dependencies?.meter),
       limits: limits.command ?? COMMAND_LIMITS,
+      ownership,
       participant: new ParticipantState(keyspace, (id) => new HeldBatch(id, databases, (bytes) => env.latin1(bytes))),
       readBytesMax: limits.replies?.readBytesMax ?? Number.POSITIVE_INFINITY,
       scripts,
@@ -141,6 +166,7 @@ export class ShardStateMachine implements StateMachine {
       prefetcher: new Prefetcher(env, keyspace, commands, databases, () => counts.total >= warmedFromKeys),
     };
     if (limits.paging !== undefined) this.#state.context.pages.level3Paging = limits.paging;
+    this.#state.context.pages.ownership = ownership;
     this.#commands = commands;
     this.#clockCheckBytes = limits.clockCheckBytes ?? APPLY_CLOCK_CHECK_BYTES;
     this.#features = featuresOf(this.#state, limits);
@@ -158,6 +184,10 @@ export class ShardStateMachine implements StateMachine {
     return this.#state.participant.held;
   }
 
+  get slotSource(): SlotSource {
+    return this.#features.moves;
+  }
+
   get decisions(): Decisions {
     return this.#features.decisions;
   }
@@ -173,7 +203,7 @@ export class ShardStateMachine implements StateMachine {
   }
 
   get hasRows(): boolean {
-    return this.keyspace.keys > 0 || this.hasUnlinkedPages;
+    return this.keyspace.keys > 0 || this.hasUnlinkedPages || this.#state.ownership.hasMoved;
   }
 
   watchKeys(watch: KeyWatch | undefined): void {

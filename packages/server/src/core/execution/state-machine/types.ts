@@ -9,6 +9,7 @@ import type { CommandLimits } from "./command-limits.ts";
 import { type JobReplica, type JobServices, type LeaderJob } from "./feature.ts";
 import { type Decisions } from "./features/decisions.ts";
 import type { KeyWatch } from "./key-watch.ts";
+import { type SlotSource } from "./moves/source.ts";
 import type { Restarts } from "./restarts.ts";
 import type { SessionLimits } from "./sessions.ts";
 import type { SlicedRead } from "./sliced-transaction.ts";
@@ -126,6 +127,7 @@ export interface StateMachine {
   readonly heldBatch?: HeldBatch | undefined;
   /** The commit records, which only the coordinator's group has any of. */
   readonly decisions?: Decisions;
+  readonly slotSource?: SlotSource;
   /** The state has more than its system rows: keys, or pages that wait for garbage collection. */
   readonly hasRows: boolean;
   /**

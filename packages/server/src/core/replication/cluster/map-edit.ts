@@ -2,9 +2,10 @@ import { type GroupId, groupId, LEVEL_3, type NodeId, replicaId, utf8Bytes } fro
 import { type CommandSpec, defineInternalCommand, NO_KEYS } from "../../execution/commands/index.ts";
 import { Opcode } from "../../execution/state-machine/index.ts";
 import { fromJson } from "./json.ts";
-import { membershipOf, placementsOf } from "./membership.ts";
+import { areAssignments, withMovedSlots } from "./layout.ts";
+import { membershipOf, placementsOf, shardInfoOf } from "./membership.ts";
 import { areSettings, type ClusterSettings } from "./settings.ts";
-import type { ClusterMap, ShardInfo } from "./types.ts";
+import { type ClusterMap, type OwnedSlots, type ReshardPlan, type ShardInfo } from "./types.ts";
 
 /** The log operation of the meta group whose argument is a `MapEdit`. */
 export const EDIT_MAP: CommandSpec = defineInternalCommand({
@@ -19,7 +20,11 @@ export const EDIT_MAP: CommandSpec = defineInternalCommand({
 /** A compare-and-set on the cluster map. All of its parts take effect, or none. */
 export interface MapEdit {
   /** The map version that the edit is based on. The edit is rejected if the current version differs. */
-  readonly expected: number;
+  readonly expected?: number;
+  /** Records handovers. An edit with nothing else needs no `expected`, because epochs order them. */
+  readonly moved?: readonly OwnedSlots[];
+  /** Replaces the order to move slots, or removes it. */
+  readonly reshard?: ReshardPlan | null;
   /** Adds a shard without slots, which gets the next group id and new replica ids. */
   readonly newShard?: NewShard;
   /** Replaces the values of these settings, and keeps the others. */
@@ -53,13 +58,22 @@ export function placeNewShard(map: ClusterMap, isUp: (node: NodeId) => boolean):
 }
 
 /** Returns the edited map, or the same map if the edit was based on another version or does not fit this one. */
-export function editMap(map: ClusterMap, { expected, newShard, settings }: MapEdit, version: number): ClusterMap {
+export function editMap(map: ClusterMap, edit: MapEdit, version: number): ClusterMap {
+  const { expected, newShard, settings, moved, reshard } = edit;
+  const mayOwnSlots = ({ group }: { readonly group: GroupId }): boolean =>
+    group !== map.coordinator && shardInfoOf(map, group) !== undefined;
+  if (moved?.every(mayOwnSlots) === false || reshard?.target.every(mayOwnSlots) === false) return map;
+  if (moved !== undefined) {
+    const changed = withMovedSlots(map, moved);
+    return changed === map ? map : { ...changed, version };
+  }
   if (expected !== map.version) return map;
   if (newShard?.nodes.some((node) => !map.nodes.has(node))) return map;
   if (newShard?.isCoordinator === true && map.coordinator !== undefined) return map;
   return {
     ...(newShard === undefined ? map : withShard(map, newShard, version)),
     version,
+    ...(reshard !== undefined && { reshard: reshard ?? undefined }),
     ...(settings !== undefined && { settings: { ...map.settings, ...settings } }),
   };
 }
@@ -88,9 +102,18 @@ export const encodeMapEdit = (edit: MapEdit): Uint8Array => utf8Bytes(JSON.strin
 export function decodeMapEdit(bytes: Uint8Array): MapEdit | undefined {
   const plain = fromJson(bytes);
   if (typeof plain !== "object" || plain === null) return undefined;
-  const { expected, newShard, settings } = plain as Partial<Record<keyof MapEdit, unknown>>;
+  const { expected, newShard, settings, moved, reshard } = plain as Partial<Record<keyof MapEdit, unknown>>;
+  if (moved !== undefined) {
+    const areValid = areAssignments(moved) && (moved as OwnedSlots[]).every(({ epoch }) => Number.isSafeInteger(epoch));
+    return areValid ? { moved: moved as OwnedSlots[] } : undefined;
+  }
+  if (reshard !== undefined && reshard !== null && !isReshardPlan(reshard)) return undefined;
   if (!Number.isSafeInteger(expected) || (newShard !== undefined && !isNewShard(newShard))) return undefined;
   return settings === undefined || areSettings(settings) ? (plain as MapEdit) : undefined;
+}
+
+function isReshardPlan({ target, bytesPerSecond }: Partial<Record<keyof ReshardPlan, unknown>>): boolean {
+  return areAssignments(target) && typeof bytesPerSecond === "number" && bytesPerSecond > 0;
 }
 
 function isNewShard(plain: unknown): boolean {

@@ -31,6 +31,9 @@ export function encodeMap(map: ClusterMap): Uint8Array {
       users: map.users,
       membership: map.membership,
       slotlessShards: map.slotlessShards,
+      layout: map.layout,
+      firstLayout: map.firstLayout,
+      reshard: map.reshard,
       coordinator: map.coordinator,
       settings: map.settings,
     }),
@@ -53,7 +56,7 @@ export function decodeMap(bytes: Uint8Array, where: string): ClusterMap {
   } catch (error) {
     throw new SherdError("SHERD_DATA_FORMAT", `The cluster map in ${where} is not JSON.`, { cause: error });
   }
-  const { format, users, membership, slotlessShards, coordinator, settings } = plain;
+  const { format, users, membership, slotlessShards, coordinator, settings, layout, firstLayout, reshard } = plain;
   if (!isHexId(plain.clusterId) || format !== formatOf(plain)) {
     throw new SherdError("SHERD_DATA_FORMAT", `The cluster map in ${where} has format ${format}.`);
   }
@@ -74,7 +77,7 @@ export function decodeMap(bytes: Uint8Array, where: string): ClusterMap {
     shards: plain.shards,
     users,
     membership,
-    ...(format === FORMAT_EDITED && { slotlessShards, coordinator, settings }),
+    ...(format === FORMAT_EDITED && { slotlessShards, coordinator, settings, layout, firstLayout, reshard }),
   };
 }
 

@@ -1,4 +1,13 @@
-import type { BootCounter, ClusterId, DirectoryId, GroupId, Level, NodeId, ReplicaId } from "../../base/index.ts";
+import {
+  type BootCounter,
+  type ClusterId,
+  type DirectoryId,
+  type GroupId,
+  type Level,
+  type NodeId,
+  type ReplicaId,
+  type SlotRange,
+} from "../../base/index.ts";
 import type { ClusterSettings } from "./settings.ts";
 
 /** The addresses of a node. `host` is the host name or IP address that clients should use. */
@@ -33,10 +42,23 @@ export interface ReplicaInfo {
   readonly damaged?: true;
 }
 
-/** Both bounds are inclusive, as in Redis. */
-export interface SlotRange {
-  readonly from: number;
-  readonly to: number;
+export type { SlotRange };
+
+export interface SlotAssignment extends SlotRange {
+  readonly group: GroupId;
+}
+
+export interface OwnedSlots extends SlotAssignment {
+  /** It is 1 in the first assignment, and increases with every handover of these slots. */
+  readonly epoch: number;
+}
+
+/** The operator's order to move slots. The coordinator removes it when it has been carried out. */
+export interface ReshardPlan {
+  /** Where the slots must go. Other slots stay where they are. */
+  readonly target: readonly SlotAssignment[];
+  /** The limit for the rows that are copied. */
+  readonly bytesPerSecond: number;
 }
 
 export interface ShardInfo {
@@ -131,6 +153,10 @@ export interface ClusterMap {
   readonly coordinator?: GroupId | undefined;
   /** The settings that differ from their defaults, or were set explicitly. Read them with `clusterSettingsOf`. */
   readonly settings?: Partial<ClusterSettings> | undefined;
+  /** These two are undefined until the first slot has moved. Read them with `layoutOf` and `firstLayoutOf`. */
+  readonly layout?: readonly OwnedSlots[] | undefined;
+  readonly firstLayout?: readonly SlotAssignment[] | undefined;
+  readonly reshard?: ReshardPlan | undefined;
   /** Stays the same object until the users change. Undefined if no user was ever configured. */
   readonly users?: UserList | undefined;
   /** Undefined until the first membership change. */

@@ -25,7 +25,7 @@ import {
   VOTE_CODEC,
 } from "../../execution/state-machine/index.ts";
 import type { Participants } from "./participants.ts";
-import type { Task } from "./types.ts";
+import type { Task } from "./tasks.ts";
 
 /** After this many rounds a batch is cut behind its valid requests, so that they do not wait for the others. */
 const BATCH_ROUNDS_MAX = 4;
@@ -159,7 +159,7 @@ export class Attempt {
   *#lock(locks: readonly (readonly [GroupId, Omit<Lock, "batch">])[]): Task<LockReply[] | undefined> {
     const calls = locks.map(([group, lock]) => {
       this.joined.add(group);
-      return { group, spec: LOCK, bytes: LOCK_CODEC.encode({ ...lock, batch: this.#options.id }) };
+      return { group, spec: LOCK, args: [LOCK_CODEC.encode({ ...lock, batch: this.#options.id })] };
     });
     const encoded = yield* this.#shards.call(calls);
     const replies: LockReply[] = [];
@@ -174,7 +174,7 @@ export class Attempt {
   }
 
   *#fetch(fetches: readonly ShardFetch[]): Task<boolean> {
-    const calls = fetches.map(({ group, message }) => ({ group, spec: FETCH, bytes: FETCH_CODEC.encode(message) }));
+    const calls = fetches.map(({ group, message }) => ({ group, spec: FETCH, args: [FETCH_CODEC.encode(message)] }));
     const encoded = yield* this.#shards.call(calls);
     for (const [at, fetch] of fetches.entries()) {
       const bytes = encoded[at];
@@ -193,7 +193,7 @@ export class Attempt {
     const calls = parts.map(([group, { reads, changes, mayGrow }]) => {
       this.joined.add(group);
       const bytes = PREPARE_CODEC.encode({ batch: this.#options.id, timeMs, validUntilMs, reads, changes });
-      return { group, spec: mayGrow ? PREPARE_GROWING : PREPARE, bytes };
+      return { group, spec: mayGrow ? PREPARE_GROWING : PREPARE, args: [bytes] };
     });
     const encoded = yield* this.#shards.call(calls);
     let outcome: AttemptOutcome = "prepared";

@@ -1,8 +1,9 @@
-import { mark } from "../../base/index.ts";
+import { type GroupId, mark } from "../../base/index.ts";
 import { err } from "../../execution/commands/index.ts";
 import {
   type BatchDependencies,
   cacheWrites,
+  type RequestResult,
   ROW_CACHE_BYTES,
   RowCache,
   ScriptTextCache,
@@ -11,9 +12,11 @@ import type { BatchId, Decisions } from "../../execution/state-machine/index.ts"
 import type { Replica, Rerouted } from "../replica/index.ts";
 import { Attempt, type AttemptOutcome, REQUEST_ROUNDS_MS_MAX } from "./attempt.ts";
 import { Commit } from "./commit.ts";
+import { Mover } from "./mover.ts";
 import { Participants } from "./participants.ts";
 import { BATCH_REQUESTS_MAX, QueuedRequest, RequestQueue } from "./request-queue.ts";
-import type { CoordinatorCounts, CoordinatorDependencies, Task } from "./types.ts";
+import { type Task, TaskMutex, TaskRunner } from "./tasks.ts";
+import type { CoordinatorCounts, CoordinatorDependencies } from "./types.ts";
 
 const TOO_SLOW = err(
   `the request kept finding further keys on other shards for ${REQUEST_ROUNDS_MS_MAX} ms; nothing was done. Name the keys in KEYS, or give them one hash tag.`,
@@ -27,13 +30,15 @@ const tooLarge = (bytes: number): ReturnType<typeof err> =>
 export class BatchLoop {
   readonly replica: Replica;
   readonly term: number;
+  readonly mover: Mover;
   readonly #deps: CoordinatorDependencies;
   readonly #counts: CoordinatorCounts;
   readonly #queue: RequestQueue;
   readonly #shards: Participants;
   readonly #batchDeps: BatchDependencies;
-  readonly #task: Task<never>;
-  #mayContinue: () => boolean = () => true;
+  /** Batches of requests and handovers of slots take turns. */
+  readonly #mutex: TaskMutex;
+  readonly #tasks: readonly TaskRunner[];
   #counter = 0;
   /** The time of the previous batch, or a later log time of a shard. The time of batches never goes back. */
   #timeMs = 0;
@@ -49,7 +54,9 @@ export class BatchLoop {
     this.#deps = deps;
     this.#counts = counts;
     this.#queue = new RequestQueue(decisions);
-    const shards = new Participants(deps, decisions, { term: this.term, counter: 0 });
+    const shards = new Participants(deps, decisions, { term: this.term, counter: 0 }, () =>
+      this.#batchDeps.cache.shrink(0),
+    );
     this.#shards = shards;
     this.#batchDeps = {
       env,
@@ -64,7 +71,16 @@ export class BatchLoop {
       scripts: deps.scripts(),
       valueIds: { next: decisions.nextValueId },
     };
-    this.#task = this.#run();
+    this.#mutex = new TaskMutex(env);
+    this.mover = new Mover({
+      deps,
+      counts,
+      shards,
+      mutex: this.#mutex,
+      nextId: () => this.#nextId(),
+      commit: (id, participants) => this.#commitBatch(id, participants, [], []),
+    });
+    this.#tasks = [new TaskRunner(env, this.#run()), new TaskRunner(env, this.mover.run())];
   }
 
   get hasRoom(): boolean {
@@ -77,16 +93,14 @@ export class BatchLoop {
     env.requestIteration();
   }
 
-  /** Continues the work if what it waits for has happened. One call takes one step, so that others get their turn. */
   step(): void {
-    if (!this.#mayContinue()) return;
-    this.#mayContinue = this.#task.next().value;
-    if (this.#mayContinue()) this.#deps.env.requestIteration();
+    for (const task of this.#tasks) task.step();
   }
 
   tick(): void {
     this.#shards.resendFinishes();
     this.#commit?.propose();
+    this.mover.publish();
   }
 
   /** Ends the loop for good. The next coordinator releases the locks of an undecided batch. */
@@ -96,23 +110,29 @@ export class BatchLoop {
     this.#commit?.leadershipLost();
   }
 
+  #nextId(): BatchId {
+    this.#counter += 1;
+    return { term: this.term, counter: this.#counter };
+  }
+
   *#run(): Task<never> {
-    const { env } = this.#deps;
     for (;;) {
-      yield () => this.#queue.length > 0 && this.#shards.areReady;
-      const selected = this.#queue.select(
-        this.#previous === "tooLarge" ? 1 : BATCH_REQUESTS_MAX,
-        env.monotonicMs() - (this.#deps.busy?.graceMs ?? 0),
-      );
-      if (selected.length > 0) yield* this.#runBatch(selected);
-      this.#batchDeps.cache.shrink(ROW_CACHE_BYTES);
+      yield () => this.#queue.length > 0;
+      yield* this.#mutex.run(this.#runNextBatch());
       this.#deps.requests().retry(this.replica.group);
     }
   }
 
+  *#runNextBatch(): Task<void> {
+    yield* this.#shards.refresh();
+    const countMax = this.#previous === "tooLarge" ? 1 : BATCH_REQUESTS_MAX;
+    const selected = this.#queue.select(countMax, this.#deps.env.monotonicMs());
+    if (selected.length > 0) yield* this.#runBatch(selected);
+    this.#batchDeps.cache.shrink(ROW_CACHE_BYTES);
+  }
+
   *#runBatch(selected: readonly QueuedRequest[]): Task<void> {
-    this.#counter += 1;
-    const id = { term: this.term, counter: this.#counter };
+    const id = this.#nextId();
     const timeMs = Math.max(this.#timeMs, Math.floor(this.#deps.env.wallMs()));
     const options = { id, timeMs, locksFirst: this.#previous === "conflict" };
     const attempt = new Attempt(this.#batchDeps, this.#shards, selected, options);
@@ -125,14 +145,23 @@ export class BatchLoop {
     attempt.batch.close();
   }
 
-  *#decide(id: BatchId, { batch, joined }: Attempt, requests: readonly QueuedRequest[]): Task<void> {
-    const decision = { batch: id, participants: [...joined], nextValueId: this.#batchDeps.valueIds.next };
-    const commit = new Commit(this.#deps, this.replica, requests, batch.results, decision);
+  *#commitBatch(
+    batch: BatchId,
+    participants: readonly GroupId[],
+    requests: readonly QueuedRequest[],
+    results: readonly RequestResult[],
+  ): Task<void> {
+    const decision = { batch, participants, nextValueId: this.#batchDeps.valueIds.next };
+    const commit = new Commit(this.#deps, this.replica, requests, results, decision);
     this.#queue.remove(requests);
     this.#commit = commit;
     commit.propose();
     yield () => commit.isCommitted;
     this.#commit = undefined;
+  }
+
+  *#decide(id: BatchId, { batch, joined }: Attempt, requests: readonly QueuedRequest[]): Task<void> {
+    yield* this.#commitBatch(id, [...joined], requests, batch.results);
     this.#shards.finish(joined, id, cacheWrites(this.#batchDeps, batch));
     const counts = this.#counts;
     counts.batches += 1;

@@ -3,16 +3,31 @@ import { isClientCommand, REFUSE } from "../../execution/state-machine/index.ts"
 import { coordinatorOf } from "../cluster/index.ts";
 import type { Request } from "../replica/index.ts";
 import { BatchLoop } from "./batch-loop.ts";
+import { type TransferProgress } from "./transfer.ts";
 import type { CoordinatorCounts, CoordinatorDependencies } from "./types.ts";
 
 /** Runs a `BatchLoop` for as long as this node leads the coordinator's group. */
 export class Coordinator {
-  readonly counts: CoordinatorCounts = { requests: 0, batches: 0, batchRequestsMax: 0, rounds: 0, retries: 0 };
+  readonly counts: CoordinatorCounts = {
+    requests: 0,
+    batches: 0,
+    batchRequestsMax: 0,
+    rounds: 0,
+    retries: 0,
+    movedSlots: 0,
+    movedBytes: 0,
+    failedTransfers: 0,
+  };
   readonly #deps: CoordinatorDependencies;
   #loop: BatchLoop | undefined;
 
   constructor(deps: CoordinatorDependencies) {
     this.#deps = deps;
+  }
+
+  /** The transfer of slots that this node is running as the coordinator. */
+  get transfer(): TransferProgress | undefined {
+    return this.#loop?.mover.transfer;
   }
 
   /** Whether a request to this group is for the coordinator. Other requests, such as opening a session, are for its log. */

@@ -1,6 +1,6 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { groupId, slot } from "../../base/index.ts";
+import { groupId, latin1Bytes, slot } from "../../base/index.ts";
 import { keysOf, needsCoordinator, type Reply, slotOfKey } from "../../execution/commands/index.ts";
 import { bitmaps, type Command, keys, sequenceOf, strings } from "../../execution/commands/testing/random-commands.ts";
 import { anyOnStreams } from "../../execution/commands/testing/random-streams.ts";
@@ -30,6 +30,7 @@ type Step =
   | { readonly job: Job; readonly isDirect: boolean }
   | { readonly deliver: number }
   | { readonly restart: number }
+  | { readonly move: string; readonly to: number }
   | "fail over";
 
 function stepsOf(family: fc.Arbitrary<Command>): fc.Arbitrary<Step[]> {
@@ -51,8 +52,9 @@ function stepsOf(family: fc.Arbitrary<Command>): fc.Arbitrary<Step[]> {
   return sequenceOf<Step>(
     fc.oneof(
       { weight: 10, arbitrary: fc.record({ job, isDirect: fc.boolean() }) },
-      { weight: 25, arbitrary: fc.record({ deliver: fc.nat(5) }) },
+      { weight: 40, arbitrary: fc.record({ deliver: fc.nat(5) }) },
       { weight: 1, arbitrary: fc.record({ restart: fc.nat(4) }) },
+      { weight: 1, arbitrary: fc.record({ move: fc.constantFrom("a", "b", "c", "d"), to: fc.nat(4) }) },
       { weight: 1, arbitrary: fc.constant("fail over" as const) },
     ),
     300,
@@ -65,6 +67,11 @@ const sorted = (text: string): string =>
     .split(/[ [\]{}]/)
     .sort()
     .join(" ");
+
+function rangeAround(key: string): { from: number; to: number } {
+  const at = slotOfKey(latin1Bytes(key));
+  return { from: at - 3, to: at + 3 };
+}
 
 function compare(steps: readonly Step[], hasOneSeed: boolean): void {
   const cluster = new TestCluster(5, (shard) => (hasOneSeed ? 1 : shard));
@@ -91,10 +98,14 @@ function compare(steps: readonly Step[], hasOneSeed: boolean): void {
   for (const step of steps) {
     if (step === "fail over") cluster.failOver();
     else if ("job" in step) start(step.job, step.isDirect);
+    else if ("move" in step) cluster.reshard([{ ...rangeAround(step.move), group: groupId(step.to + 1) }]);
     else if ("restart" in step) cluster.shards[step.restart]?.restart();
     else if (cluster.messages.length > 0) cluster.deliver(step.deliver % cluster.messages.length);
     cluster.work();
   }
+  cluster.settle();
+  cluster.finishMoves();
+  cluster.clock.nowMs += 1_000;
   cluster.settle();
   expect(open).toBe(0);
 
@@ -117,6 +128,9 @@ test.each<[string, fc.Arbitrary<Command>]>([
   ["sets", values.sets],
   ["sorted sets", fc.oneof(values.sortedSets, values.sortedSetsSince72, values.sets)],
   ["streams", anyOnStreams],
-])("five shards and a coordinator behave like one shard under conflicts, restarts and failovers: %s", (_, family) => {
-  fc.assert(fc.property(stepsOf(family), fc.boolean(), compare), { numRuns: RUNS });
-});
+])(
+  "five shards and a coordinator behave like one shard under conflicts, moves, restarts and failovers: %s",
+  (_, family) => {
+    fc.assert(fc.property(stepsOf(family), fc.boolean(), compare), { numRuns: RUNS });
+  },
+);

@@ -1,4 +1,4 @@
-import { assert, type GroupId, hashSlotOf, mark, type Slot, slot as toSlot } from "../../base/index.ts";
+import { assert, type GroupId, META_GROUP, mark, type Slot, slot as toSlot } from "../../base/index.ts";
 import type { CommandSpec, ErrorReply, Reply } from "../../execution/commands/index.ts";
 import { type CachedKey, type Shards, setVersions } from "../../execution/cross-shard/index.ts";
 import {
@@ -8,8 +8,12 @@ import {
   FINISH,
   FINISH_CODEC,
   FINISH_REPLY_CODEC,
+  type SlotReport,
 } from "../../execution/state-machine/index.ts";
-import type { CoordinatorDependencies, Task } from "./types.ts";
+import { allShardsOf, type ClusterMap } from "../cluster/index.ts";
+import { SlotTable } from "./slot-table.ts";
+import type { Task } from "./tasks.ts";
+import type { CoordinatorDependencies } from "./types.ts";
 
 /** After a conflict in a shard, batches lock their keys there before they fetch them, for this long. */
 const CONTENDED_MS = 1_000;
@@ -21,7 +25,7 @@ const NO_SLOT = toSlot(0);
 export interface Call {
   readonly group: GroupId;
   readonly spec: CommandSpec;
-  readonly bytes: Uint8Array;
+  readonly args: readonly Uint8Array[];
 }
 
 class Participant {
@@ -31,7 +35,9 @@ class Participant {
   isDown = false;
   /** The cached rows that the unfinished batch has committed. They get their version from the shard's reply. */
   written: readonly CachedKey[] = [];
-  seeds: readonly [number, number] = [0, 0];
+  /** It was down and has acknowledged a `finish`. It counts as up from the next batch on. */
+  isBack = false;
+  needsReport = false;
   contendedUntilMs: number = Number.NEGATIVE_INFINITY;
   diskFull: { readonly error: ErrorReply; readonly untilMs: number } | undefined;
 }
@@ -42,42 +48,121 @@ class Participant {
  * does not know what its predecessor has sent, so it starts with a `finish` to every shard.
  */
 export class Participants implements Shards {
-  readonly all: readonly GroupId[];
+  /** These two change only in `refresh`, so that they are stable during a batch. */
+  all: readonly GroupId[] = [];
+  table: SlotTable = new SlotTable([]);
+  /** The latest report of each shard that has sent one. */
+  readonly reports: Map<GroupId, SlotReport> = new Map();
+  /** Counts the changes of the reports, of the table, and of which shards are down. */
+  changes = 0;
   readonly #deps: CoordinatorDependencies;
   readonly #decisions: Decisions;
+  readonly #onNewTable: () => void;
   readonly #byGroup: Map<GroupId, Participant> = new Map();
+  /** The latest batch that has ended. */
+  #ended: BatchId;
+  #map: ClusterMap;
+  #isTableStale = true;
 
   /** `start` must be higher than the batches of earlier terms, and lower than those of this one. */
-  constructor(deps: CoordinatorDependencies, decisions: Decisions, start: BatchId) {
+  constructor(deps: CoordinatorDependencies, decisions: Decisions, start: BatchId, onNewTable: () => void) {
     this.#deps = deps;
     this.#decisions = decisions;
-    this.all = deps.map.current.shards.map(({ group }) => group);
-    for (const group of this.all) this.#byGroup.set(group, new Participant());
-    this.finish(this.all, start);
+    this.#onNewTable = onNewTable;
+    this.#ended = start;
+    this.#map = deps.map.current;
+    for (const group of groupsOf(this.#map)) this.#byGroup.set(group, new Participant());
+    this.finish(this.#byGroup.keys(), start);
+  }
+
+  /** Waits until the next batch may begin, and takes in what has changed. The caller must hold the mutex of batches. */
+  *refresh(): Task<void> {
+    this.#followMap();
+    for (const participant of this.#byGroup.values()) {
+      if (participant.needsReport) participant.unfinished ??= this.#ended;
+      participant.needsReport = false;
+    }
+    this.resendFinishes();
+    if (!this.#areReady()) yield () => this.#areReady();
+    for (const participant of this.#byGroup.values()) {
+      if (!participant.isBack || participant.unfinished !== undefined) continue;
+      mark("coordinator: shard is back");
+      participant.isBack = false;
+      participant.isDown = false;
+      this.#isTableStale = true;
+    }
+    if (this.#isTableStale) this.#rebuildTable();
+  }
+
+  /** A shard that has just been created has no leader yet, so batches do not wait for it. */
+  #followMap(): void {
+    if (this.#map === this.#deps.map.current) return;
+    this.#map = this.#deps.map.current;
+    const groups = groupsOf(this.#map);
+    for (const group of groups) {
+      if (this.#byGroup.has(group)) continue;
+      this.#byGroup.set(group, Object.assign(new Participant(), { isDown: true, needsReport: true }));
+    }
+    for (const group of this.#byGroup.keys()) {
+      if (groups.includes(group)) continue;
+      this.#byGroup.delete(group);
+      this.reports.delete(group);
+    }
+  }
+
+  #rebuildTable(): void {
+    this.#isTableStale = false;
+    this.changes += 1;
+    this.table = new SlotTable(this.reports);
+    const unknown = this.table.hasGaps
+      ? [META_GROUP, ...[...this.#byGroup.keys()].filter((group) => this.isDown(group))]
+      : [];
+    this.all = [...new Set([...this.table.claims.map(({ group }) => group), ...unknown])];
+    this.#onNewTable();
+  }
+
+  takeReport(group: GroupId, report: SlotReport): void {
+    if (report.version <= (this.reports.get(group)?.version ?? -1)) return;
+    this.reports.set(group, report);
+    this.#isTableStale = true;
+    this.changes += 1;
+  }
+
+  /** The shard's report may have changed unseen. The next `refresh` asks for it. */
+  requestReport(group: GroupId): void {
+    const participant = this.#byGroup.get(group);
+    if (participant !== undefined) participant.needsReport = true;
+  }
+
+  /** Every shard answers, so that the table and the reports are complete. */
+  get isSettled(): boolean {
+    return !this.table.hasGaps && [...this.#byGroup.values()].every(({ isDown }) => !isDown);
   }
 
   #of(group: GroupId): Participant {
     const participant = this.#byGroup.get(group);
-    assert(participant !== undefined, "the coordinator knows every shard that owns slots");
+    assert(participant !== undefined, "the coordinator knows every shard that it has sent a message");
     return participant;
   }
 
   shardOf(slot: Slot): GroupId {
-    const group = this.#deps.map.shardOf(hashSlotOf(slot));
-    assert(group !== undefined, "every slot has a shard");
-    return group;
+    const claim = this.table.claimOf(slot);
+    if (claim !== undefined) return claim.group;
+    const listed = this.#deps.map.shardOf(slot) ?? META_GROUP;
+    return this.all.includes(listed) && this.isDown(listed) ? listed : META_GROUP;
   }
 
   isDown(group: GroupId): boolean {
-    return this.#of(group).isDown;
+    return this.#byGroup.get(group)?.isDown ?? true;
   }
 
-  seedsOf(group: GroupId): readonly [number, number] {
-    return this.#of(group).seeds;
+  /** A request fails if it needs a slot without a known owner, so the seeds do not matter then. */
+  seedsOf(slot: Slot): readonly [number, number] {
+    return this.table.claimOf(slot)?.seeds ?? [0, 0];
   }
 
   diskFullError(group: GroupId): ErrorReply | undefined {
-    const { diskFull } = this.#of(group);
+    const diskFull = this.#byGroup.get(group)?.diskFull;
     return diskFull !== undefined && this.#deps.env.monotonicMs() < diskFull.untilMs ? diskFull.error : undefined;
   }
 
@@ -90,8 +175,8 @@ export class Participants implements Shards {
     this.#of(group).contendedUntilMs = this.#deps.env.monotonicMs() + CONTENDED_MS;
   }
 
-  /** Whether the next batch may begin: every shard has finished the previous one, or is down. */
-  get areReady(): boolean {
+  /** Whether every shard has finished the previous batch, or is down. */
+  #areReady(): boolean {
     for (const { unfinished, isDown } of this.#byGroup.values()) if (unfinished !== undefined && !isDown) return false;
     return true;
   }
@@ -106,7 +191,7 @@ export class Participants implements Shards {
     for (const [at, call] of calls.entries()) {
       this.#send(call, (reply) => {
         if (reply.type === "bulk") replies[at] = reply.bytes;
-        else this.#onFailure(call, reply);
+        else this.#onFailure(call, this.#of(call.group), reply);
         open -= 1;
       });
     }
@@ -114,25 +199,53 @@ export class Participants implements Shards {
     return replies;
   }
 
-  #onFailure({ group, spec }: Call, reply: Reply): void {
-    const { env, warnings } = this.#deps;
-    const participant = this.#of(group);
+  /** Like `call`, for a message outside of batches. Its failure does not affect them. */
+  *ask(call: Call): Task<Uint8Array | undefined> {
+    let result: Reply | undefined;
+    this.#send(call, (reply) => {
+      result = reply;
+    });
+    yield () => result !== undefined;
+    const reply = result as unknown as Reply;
+    if (reply.type === "bulk") return reply.bytes;
+    this.#warn(call, reply);
+    return undefined;
+  }
+
+  #onFailure(call: Call, participant: Participant, reply: Reply): void {
     const error = reply.type === "error" ? reply : undefined;
-    if (error?.kind === "MISCONF") participant.diskFull = { error, untilMs: env.monotonicMs() + DISK_FULL_MS };
-    // The next `finish` that succeeds ends this state.
-    else if (error?.kind === "CLUSTERDOWN" || spec === FINISH) participant.isDown = true;
-    const fields = { group, message: spec.name, error: error?.text };
-    warnings.log(env.monotonicMs(), "warn", `coordinator ${group}`, "a shard has failed a cross-shard batch", fields);
+    const untilMs = this.#deps.env.monotonicMs() + DISK_FULL_MS;
+    if (error?.kind === "MISCONF") participant.diskFull = { error, untilMs };
+    else if (error?.kind === "CLUSTERDOWN" || call.spec === FINISH) {
+      if (!participant.isDown) this.changes += 1;
+      participant.isDown = true;
+      participant.isBack = false;
+    }
+    this.#warn(call, reply);
+  }
+
+  #warn({ group, spec }: Call, reply: Reply): void {
+    const { env, warnings } = this.#deps;
+    const fields = { group, operation: spec.name, error: reply.type === "error" ? reply.text : reply.type };
+    warnings.log(
+      env.monotonicMs(),
+      "warn",
+      `coordinator ${group}`,
+      "a shard has failed a request of the coordinator",
+      fields,
+    );
   }
 
   /** Ends the batch in these shards, and in those that are down. They apply it if its commit record has been applied. */
   finish(groups: Iterable<GroupId>, batch: BatchId, written?: ReadonlyMap<GroupId, readonly CachedKey[]>): void {
+    this.#ended = batch;
     for (const group of groups) {
       const participant = this.#of(group);
       participant.unfinished = batch;
       participant.written = written?.get(group) ?? [];
     }
-    for (const participant of this.#byGroup.values()) if (participant.isDown) participant.unfinished ??= batch;
+    for (const participant of this.#byGroup.values())
+      if (participant.isDown && !participant.isBack) participant.unfinished ??= batch;
     this.resendFinishes();
   }
 
@@ -143,28 +256,27 @@ export class Participants implements Shards {
       if (upTo === undefined || participant.isFinishInFlight) continue;
       participant.isFinishInFlight = true;
       const committed = this.#decisions.lastCommitOf(group);
-      const call = { group, spec: FINISH, bytes: FINISH_CODEC.encode({ upTo, committed }) };
+      const call = { group, spec: FINISH, args: [FINISH_CODEC.encode({ upTo, committed })] };
       this.#send(call, (reply) => {
         participant.isFinishInFlight = false;
-        if (reply.type === "bulk") this.#onFinished(participant, upTo, reply.bytes);
-        else this.#onFailure(call, reply);
+        if (reply.type === "bulk") this.#onFinished(group, participant, upTo, reply.bytes);
+        else this.#onFailure(call, participant, reply);
       });
     }
   }
 
-  #onFinished(participant: Participant, upTo: BatchId, bytes: Uint8Array): void {
-    const { applied, version, seeds } = FINISH_REPLY_CODEC.decode(bytes);
-    if (participant.isDown) mark("coordinator: shard is back");
+  #onFinished(group: GroupId, participant: Participant, upTo: BatchId, bytes: Uint8Array): void {
+    const { applied, version, slots } = FINISH_REPLY_CODEC.decode(bytes);
     if (compareBatchIds(applied, upTo) === 0) setVersions(participant.written, version);
     participant.written = [];
-    participant.seeds = seeds;
-    participant.unfinished = undefined;
-    participant.isDown = false;
+    if (participant.unfinished === upTo) participant.unfinished = undefined;
+    if (participant.isDown) this.changes += 1;
+    participant.isBack = participant.isDown;
+    if (this.#byGroup.has(group)) this.takeReport(group, slots);
   }
 
-  #send({ group, spec, bytes }: Call, onReply: (reply: Reply) => void): void {
+  #send({ group, spec, args }: Call, onReply: (reply: Reply) => void): void {
     const { env } = this.#deps;
-    const args = [bytes];
     const complete = (reply: Reply): void => {
       onReply(reply);
       env.requestIteration();
@@ -172,3 +284,6 @@ export class Participants implements Shards {
     this.#deps.requests().route(group, { spec, args, slot: NO_SLOT, redirect: false, stale: false, complete }, args);
   }
 }
+
+const groupsOf = (map: ClusterMap): GroupId[] =>
+  allShardsOf(map).flatMap(({ group }) => (group === map.coordinator ? [] : [group]));

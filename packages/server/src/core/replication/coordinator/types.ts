@@ -1,8 +1,9 @@
 import type { GroupId, RateLimitedLog, Slot } from "../../base/index.ts";
 import type { Env } from "../../env/index.ts";
+import { type Reply } from "../../execution/commands/index.ts";
 import type { ScriptDependencies } from "../../execution/scripting/index.ts";
 import type { CommandLimits } from "../../execution/state-machine/index.ts";
-import type { CurrentMap } from "../cluster/index.ts";
+import { type CurrentMap, type MapEdit } from "../cluster/index.ts";
 import type { Replica, Request, Rerouted } from "../replica/index.ts";
 
 /** What the coordinator needs of its node. */
@@ -10,7 +11,7 @@ export interface CoordinatorDependencies {
   readonly env: Env;
   readonly map: CurrentMap & { shardOf(slot: Slot): GroupId | undefined };
   readonly replicas: ReadonlyMap<GroupId, Replica>;
-  /** These two are constructed after the coordinator. */
+  /** These services are constructed after the coordinator. */
   requests(): {
     route(group: GroupId, request: Request, args: readonly Uint8Array[]): void;
     reroute(group: GroupId, items: readonly Rerouted[]): void;
@@ -18,6 +19,8 @@ export interface CoordinatorDependencies {
     retry(group: GroupId): void;
   };
   scripts(): ScriptDependencies;
+  /** Asks the meta group to change the map. */
+  proposeEdit(edit: MapEdit, complete: (reply: Reply) => void): void;
   /** Request timeouts are extended by this much, because a node was busy with a long command. */
   readonly busy?: { readonly graceMs: number };
   readonly commandLimits: CommandLimits;
@@ -37,11 +40,8 @@ export interface CoordinatorCounts {
   rounds: number;
   /** Attempts that were given up. Their requests ran again in the next one. */
   retries: number;
+  /** The slots that have been handed over, and the bytes that were copied, including those of failed transfers. */
+  movedSlots: number;
+  movedBytes: number;
+  failedTransfers: number;
 }
-
-/**
- * A part of the coordinator's work, written as sequential code. It yields a condition whenever it has to wait, and
- * continues at the start of the first event-loop iteration in which the condition holds. Code that makes a condition true
- * must request an iteration.
- */
-export type Task<Result> = Generator<() => boolean, Result, void>;

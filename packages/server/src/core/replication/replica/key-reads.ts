@@ -15,6 +15,7 @@ import {
 import { bulk, integer, NIL, type Reply } from "../../execution/commands/index.ts";
 import {
   decodeKeyPageRequest,
+  EXPORT_ROWS,
   encodeKeyPageReply,
   KEY_PAGE,
   KEY_WAIT,
@@ -22,10 +23,12 @@ import {
   RANDOM_KEY,
   SHARD_KEYS,
   type StateMachine,
+  TRANSFER_STEP_CODEC,
 } from "../../execution/state-machine/index.ts";
 import type { Database, FoundKey, KeyCursor, KeyPage, Keyspace } from "../../storage/store/index.ts";
 import { BlockedClients } from "./blocked-clients.ts";
 import { ScanCursors } from "./scan-cursors.ts";
+import { SlotExports } from "./slot-export.ts";
 import type { NodeServices, Request } from "./types.ts";
 
 /** The pattern matching steps that one read may take. A pathological pattern ends the page early. */
@@ -66,16 +69,20 @@ export class KeyReads {
   readonly #replica: ReadReplica;
   readonly #places: ScanCursors;
   readonly waits: BlockedClients;
+  readonly exports: SlotExports;
 
   constructor(node: NodeServices, replica: ReadReplica) {
     this.#node = node;
     this.#replica = replica;
+    this.exports = new SlotExports(node.env, node.store, replica);
     this.#places = new ScanCursors(node.env);
     this.waits = new BlockedClients(node.env, () => replica.stateMachine);
   }
 
   /** `done` may be called before this method returns. It is never called if the read finds corruption. */
   read({ spec, slot: at }: Request, args: readonly Uint8Array[], clockMs: number, done: Done): void {
+    if (spec === EXPORT_ROWS)
+      return this.exports.next(TRANSFER_STEP_CODEC.decode(args[0] as Uint8Array), (reply) => done(reply, false));
     if (spec === KEY_WAIT) return this.waits.add(at, args, (reply) => done(reply, false));
     const { stateMachine } = this.#replica;
     const { logTimeMs } = stateMachine.applied;

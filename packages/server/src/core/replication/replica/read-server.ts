@@ -172,6 +172,7 @@ export class ReadServer {
   /** Postpones forwarded reads that have waited long, because their clients may have gone. The sender asks again. */
   tick(nowMs: number, graceMs = 0): void {
     this.#keyReads.waits.tick(nowMs);
+    this.#keyReads.exports.tick(nowMs);
     // A Set with constant insertions and deletions is rebuilt now and then (docs/inside/speed.md).
     if (this.#fetching.size > 0) this.#fetching = new Set(this.#fetching);
     for (const serving of this.#takeLocked(({ read }) => nowMs - read.arrivedMs >= REQUEST_MS_MAX + graceMs)) {
@@ -415,7 +416,7 @@ export class ReadServer {
   #readKeys(serving: PendingRead, nowMs: number): void {
     const { request, args } = serving.read;
     // The read may meet any key, so it waits for the batch that holds locks when it arrives, but not for later ones.
-    const mayMeetLocks = !serving.stale && serving.batch === undefined && request.spec.opcode !== Opcode.keyWait;
+    const mayMeetLocks = !serving.stale && serving.batch === undefined && request.spec.opcode < Opcode.keyWait;
     if (mayMeetLocks && this.#replica.stateMachine.heldBatch !== undefined) return this.#waitForBatch(serving);
     // The time is fixed for the same reason as in `#try`.
     serving.clockMs = Math.min(serving.clockMs ?? nowMs, nowMs);

@@ -236,8 +236,8 @@ export class ForwardIn {
 
   /** Turns the command into a request whose reply goes to the sender. */
   receive(from: NodeId, forward: Forward): ForwardedRequest {
-    // The coordinator takes keys of any slots.
-    const shardOf = forward.group === coordinatorOf(this.#map.current) ? () => forward.group : this.#shardOf;
+    // With a coordinator, slots can move, and the sender's map may differ. The shard itself refuses keys of other shards.
+    const shardOf = coordinatorOf(this.#map.current) === undefined ? this.#shardOf : () => forward.group;
     const validated = validateForward(forward, this.#commandOf, shardOf);
     const request = new ForwardedRequest(validated, forward, from, this.#respond);
     if (request.refusal !== undefined) {

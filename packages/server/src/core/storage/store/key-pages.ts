@@ -1,7 +1,7 @@
-import { KEY_PAGE_BYTES, latin1, mark } from "../../base/index.ts";
+import { KEY_PAGE_BYTES, latin1, mark, type Slot } from "../../base/index.ts";
 import type { Engine, Env, RangeResult } from "../../env/index.ts";
 import { corruptionError } from "./corruption.ts";
-import { KEY_PREFIX_BYTES, KEYSPACE_PREFIX_BYTES, RowClass, type RowCodec, rowKey } from "./layout.ts";
+import { KEY_PREFIX_BYTES, KEYSPACE_PREFIX_BYTES, PAGE_SLOTS, RowClass, type RowCodec, rowKey } from "./layout.ts";
 import type { Lifecycle } from "./lifecycle.ts";
 import { KEY_PAGES_AT_ONCE_MAX } from "./limits.ts";
 import type { MemoryDatabase } from "./memory-database.ts";
@@ -72,9 +72,10 @@ export class KeyPages {
     const { after, toSlot, keysMax, withExpiries } = range;
     const { id } = database;
     const { corruptionCount } = lifecycle;
-    const start = rowKey(id, after.slot, RowClass.primary, after.key ?? "");
+    const [offset, rowClass] = placementOf(range);
+    const start = rowKey(id, (after.slot + offset) as Slot, rowClass, after.key ?? "");
     const from = after.key === undefined ? start : successor(start);
-    const end = rowKey(id, toSlot, (RowClass.primary + 1) as RowClass, "");
+    const end = rowKey(id, (toSlot + offset) as Slot, (rowClass + 1) as RowClass, "");
     const unflushed = this.#unflushed(database, range, nameOf(from), nameOf(end));
     // If the unflushed rows were truncated, the page must not extend beyond the last of them.
     const last = unflushed.truncated ? unflushed.names.at(-1) : undefined;
@@ -100,7 +101,9 @@ export class KeyPages {
   }
 
   /** Scans the memtable, whose size is bounded, and never holds more than twice `keysMax` rows. */
-  #unflushed({ keyIndex }: MemoryDatabase, range: KeyRange, from: string, to: string): Unflushed {
+  #unflushed(database: MemoryDatabase, range: KeyRange, from: string, to: string): Unflushed {
+    const keyIndex = range.ofPages === true ? database.pageIndex : database.keyIndex;
+    const [offset, rowClass] = placementOf(range);
     const { keysMax, toSlot } = range;
     const fromSlot = range.after.slot;
     const rows = new Map<string, number | undefined>();
@@ -118,7 +121,7 @@ export class KeyPages {
       const flags = block.words[at + At.flags] as number;
       const slot = slotIn(flags);
       if (owner !== keyIndex || slot > endSlot || slot < fromSlot) return;
-      const name = slotName(slot) + keyAt(block, at);
+      const name = slotName(slot + offset, rowClass) + keyAt(block, at);
       if (name < from || (truncated ? name > end : name >= end)) return;
       rows.set(name, kindIn(flags) === DELETED ? undefined : expiryAt(block.words, at));
       if (rows.size > keysMax * 2) shorten();
@@ -169,7 +172,11 @@ export class KeyPages {
 
 const NAME_PREFIX_LENGTH = KEY_PREFIX_BYTES - KEYSPACE_PREFIX_BYTES;
 
-const slotName = (slot: number): string => String.fromCharCode(slot >>> 8, slot & 0xff, RowClass.primary);
+/** What the engine's keys add to the slot, and their class. */
+const placementOf = ({ ofPages }: KeyRange): readonly [number, RowClass] =>
+  ofPages === true ? [PAGE_SLOTS, RowClass.page] : [0, RowClass.primary];
+
+const slotName = (slot: number, rowClass: RowClass): string => String.fromCharCode(slot >>> 8, slot & 0xff, rowClass);
 
 const nameOf = (key: Uint8Array): string => latin1(key.subarray(KEYSPACE_PREFIX_BYTES));
 
@@ -181,7 +188,8 @@ function keyOf(like: Uint8Array, name: string): Uint8Array {
   return key;
 }
 
-const slotOf = (name: string): FoundKey["slot"] => ((name.charCodeAt(0) << 8) | name.charCodeAt(1)) as FoundKey["slot"];
+const slotOf = (name: string): FoundKey["slot"] =>
+  (((name.charCodeAt(0) << 8) | name.charCodeAt(1)) % PAGE_SLOTS) as Slot;
 
 const cursorOf = (name: string): KeyCursor => ({ slot: slotOf(name), key: name.slice(NAME_PREFIX_LENGTH) });
 

@@ -48,7 +48,7 @@ export const STORE_KEYSPACE: KeyspaceId = 0 as KeyspaceId;
 /** The slot field of rows that belong to no slot. It sorts after all real slots. */
 export const SYSTEM_SLOT: Slot = 0xffff as Slot;
 /** The offset added to the slot of a page, so that a key scan over several slots meets no pages. */
-const PAGE_SLOTS = SLOT_COUNT;
+export const PAGE_SLOTS: number = SLOT_COUNT;
 /** The keyspace id (u32), the slot (u16) and the class (u8). */
 export const KEY_PREFIX_BYTES = 7;
 /** The keyspace id starts the key. The row's checksum excludes it, because other nodes use other ids. */

@@ -29,6 +29,7 @@ import {
   type RowHead,
   type RowKind,
   type RowNeed,
+  type RowObserver,
   type RowWait,
 } from "./types.ts";
 
@@ -37,6 +38,7 @@ import {
  * the lifecycle. The rest of the store uses these parts directly.
  */
 export class MemoryKeyspace implements Keyspace {
+  observer: RowObserver | undefined;
   readonly group: GroupId;
   readonly replica: ReplicaId;
   readonly databases: Databases;
@@ -142,16 +144,19 @@ export class MemoryKeyspace implements Keyspace {
   put(slot: Slot, key: Uint8Array, row: Row): void {
     this.#beginWrite();
     this.flushState.noteExpiry(row.expiresAtMs);
+    this.observer?.changed(slot, key, false);
     this.databases.forWrite(slot).put(hashSlotOf(slot), key, row);
   }
 
   delete(slot: Slot, key: Uint8Array): void {
     this.#beginWrite();
+    this.observer?.changed(slot, key, false);
     this.databases.forWrite(slot).put(hashSlotOf(slot), key, null);
   }
 
   putPage(slot: Slot, name: Uint8Array, page: Uint8Array | null): void {
     this.#beginWrite();
+    this.observer?.changed(slot, name, true);
     this.databases.forWrite(slot).putPage(hashSlotOf(slot), name, page);
   }
 
@@ -159,6 +164,7 @@ export class MemoryKeyspace implements Keyspace {
     const database = this.databases.forRead(slot);
     if (database === undefined) return undefined;
     this.#beginWrite();
+    this.observer?.changed(slot, name, version === undefined);
     return database.editInPlace(hashSlotOf(slot), name, length, version, address);
   }
 
@@ -167,6 +173,7 @@ export class MemoryKeyspace implements Keyspace {
   }
 
   clear(number?: number): void {
+    this.observer?.cleared();
     this.#beginWrite();
     for (const database of this.databases.all) {
       if (number !== undefined && database.number !== number) continue;

@@ -90,6 +90,8 @@ export interface KeyRange {
   readonly keysMax: number;
   /** Set this to false if the expiries are not needed. The store then reads keys without their values. */
   readonly withExpiries: boolean;
+  /** Reads the names of B+tree pages instead of keys. */
+  readonly ofPages?: boolean;
 }
 
 export interface FoundKey extends RowKey {
@@ -142,6 +144,13 @@ export interface KeyspaceOwner {
    * they stay in the engine, and the next start serves what is readable.
    */
   onCorruption(error: SherdError): void;
+}
+
+/** Learns of every change to the keys and pages of a keyspace. */
+export interface RowObserver {
+  /** `name` is valid only during the call. */
+  changed(slot: Slot, name: Uint8Array, isPage: boolean): void;
+  cleared(): void;
 }
 
 /** One of the numbered databases of a keyspace. */
@@ -268,6 +277,8 @@ export interface Keyspace {
   /** The index last passed to `applied`. It starts as the index in the engine or in the snapshot, or as 0. */
   readonly appliedIndex: Index;
   setOwner(owner: KeyspaceOwner): void;
+  /** Set while slots are being exported. */
+  observer?: RowObserver | undefined;
 }
 
 /** A point-in-time view of a keyspace, as chunks to send to another replica. */

@@ -4,7 +4,11 @@ import type { CommandState } from "../command-state.ts";
 import type { ShardFeature } from "../feature.ts";
 
 /** Deletes the keys of the database with this store number, or of all. Sessions survive, so that a retry finds its reply. */
-export function flushDatabase({ keyspace, counts, context }: CommandState, database: number | undefined): void {
+export function flushDatabase(
+  { keyspace, counts, context, ownership }: CommandState,
+  database: number | undefined,
+): void {
+  ownership.cancelImport();
   keyspace.clear(database);
   counts.clear(database);
   context.pages.clear(database);
@@ -12,7 +16,13 @@ export function flushDatabase({ keyspace, counts, context }: CommandState, datab
   context.watch?.allWritten();
 }
 
-export function swapDatabases({ databases, context }: CommandState, one: number, other: number, place: number): void {
+export function swapDatabases(
+  { databases, context, ownership }: CommandState,
+  one: number,
+  other: number,
+  place: number,
+): void {
+  ownership.cancelImport();
   databases.swap(one, other, place, context.level);
   context.watch?.allWritten();
 }

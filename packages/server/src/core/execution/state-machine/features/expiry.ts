@@ -12,7 +12,7 @@ import { ActiveExpiry, type ExpiryState } from "./active-expiry.ts";
 /**
  * Expiry of keys and hash fields. Commands decide by log time whether something has expired, so these operations only
  * reclaim space. Their slots carry the store's number of the database, as the expiry index does. They refuse
- * locked keys, which a later sweep finds again.
+ * locked keys, which a later sweep finds again. They pass by the rows of slots that the shard does not own.
  */
 export function expiryFeature(state: ShardState): ShardFeature<"time" | "expireKey" | "expireFields"> {
   const { keyspace, applied, counts, context, limits } = state;
@@ -30,11 +30,13 @@ export function expiryFeature(state: ShardState): ShardFeature<"time" | "expireK
     operations: {
       time: () => OK,
       expireKey({ slot, args }) {
+        if (state.ownership.excludes(slot)) return OK;
         if (state.participant.held?.blocksKey(slot, args[0] as Uint8Array) === true) return NEEDS_COORDINATOR;
         context.begin(limits);
         return context.deleteIfExpired(slot, args[0] as Uint8Array) ? OK : NOT_RESIDENT;
       },
       expireFields({ slot, args }, place) {
+        if (state.ownership.excludes(slot)) return OK;
         const [key, fieldsMax] = args as [Uint8Array, Uint8Array];
         context.version = place;
         context.begin(limits);

@@ -17,9 +17,11 @@ import type { ShardPages } from "../shard-pages.ts";
  * roots into a queue. The queue is replicated state, so every replica deletes the same pages, also one that has just
  * installed a snapshot.
  */
-export const pageGcFeature = ({ context }: ShardState): ShardFeature<"collectPages"> => ({
+export const pageGcFeature = ({ context, participant }: ShardState): ShardFeature<"collectPages"> => ({
   operations: {
     collectPages() {
+      // A handover has read the queue, and relies on it and on the pages staying as they are.
+      if (participant.held?.range !== undefined) return OK;
       context.begin(NO_LIMITS);
       return context.pages.collectSome() ? OK : NOT_RESIDENT;
     },

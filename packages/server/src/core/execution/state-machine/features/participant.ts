@@ -1,11 +1,10 @@
 import { DATABASES, mark, slot as toSlot } from "../../../base/index.ts";
 import type { FoundKey } from "../../../storage/store/index.ts";
-import { bulk, errorReply, NEEDS_COORDINATOR, NOT_RESIDENT, type Reply } from "../../commands/index.ts";
+import { bulk, errorReply, NEEDS_COORDINATOR, NOT_RESIDENT, type Reply, versionOf } from "../../commands/index.ts";
 import type { CommandState } from "../command-state.ts";
 import type { CommandView } from "../entry.ts";
 import type { CommandGuard, ShardFeature, SystemRowWriter } from "../feature.ts";
 import { applyChanges } from "../two-phase/apply-changes.ts";
-import { fetchedVersion } from "../two-phase/fetch.ts";
 import { withDecoded } from "../two-phase/handler.ts";
 import { HeldBatch } from "../two-phase/held-batch.ts";
 import {
@@ -23,6 +22,7 @@ import {
 } from "../two-phase/operations.ts";
 import { type BatchId, compareBatchIds } from "../two-phase/wire.ts";
 import type { SessionFeature } from "./sessions.ts";
+import { type SlotMoveFeature } from "./slot-moves.ts";
 
 type Operation = "lock" | "prepare" | "prepareGrowing" | "finish";
 type Result = Reply | typeof NOT_RESIDENT;
@@ -39,8 +39,10 @@ export class ParticipantFeature implements ShardFeature<Operation>, CommandGuard
   readonly guard: CommandGuard = this;
   readonly #state: CommandState;
   readonly #sessions: SessionFeature;
+  readonly #moves: SlotMoveFeature;
 
-  constructor(state: CommandState, sessions: SessionFeature) {
+  constructor(state: CommandState, sessions: SessionFeature, moves: SlotMoveFeature) {
+    this.#moves = moves;
     this.#state = state;
     this.#sessions = sessions;
   }
@@ -101,7 +103,7 @@ export class ParticipantFeature implements ShardFeature<Operation>, CommandGuard
     if (this.#state.participant.held?.prepared !== undefined) return YES;
     const isUnchanged = this.areUnchanged(prepare.reads);
     if (isUnchanged === undefined) return NOT_RESIDENT;
-    if (!isUnchanged || this.mayHaveExpired(prepare)) {
+    if (!isUnchanged || this.mayHaveExpired(prepare) || !this.#moves.mayHandOver(prepare.changes)) {
       mark("participant: votes no");
       return NO;
     }
@@ -120,6 +122,7 @@ export class ParticipantFeature implements ShardFeature<Operation>, CommandGuard
         context.begin(limits);
         if (!applyChanges(this.#state, changes, place)) return NOT_RESIDENT;
         for (const reply of changes.replies) this.#sessions.recordForClient(reply);
+        this.#moves.handOver(changes);
         participant.applied = held.id;
         participant.appliedVersion = place;
       }
@@ -128,7 +131,7 @@ export class ParticipantFeature implements ShardFeature<Operation>, CommandGuard
     if (compareBatchIds(upTo, participant.finished) > 0) participant.finished = upTo;
     participant.isDirty = true;
     const { applied, appliedVersion: version } = participant;
-    return bulk(FINISH_REPLY_CODEC.encode({ applied, version, seeds: context.pages.seedsOf(toSlot(0)) }));
+    return bulk(FINISH_REPLY_CODEC.encode({ applied, version, slots: this.#state.ownership.report }));
   }
 
   /** A delayed message must not lock keys for a batch whose `finish` has come and will not come again. */
@@ -146,7 +149,7 @@ export class ParticipantFeature implements ShardFeature<Operation>, CommandGuard
       const slot = databases.storedSlotOf(given);
       const head = keyspace.head(slot, key);
       if (head === undefined) context.missing.push({ slot, key: context.latin1(key), headOnly: true });
-      else isUnchanged &&= fetchedVersion(this.#state, slot, head) === version;
+      else isUnchanged &&= versionOf(context, slot, head) === version && !this.#state.ownership.excludes(slot);
     }
     return context.missing.length > 0 ? undefined : isUnchanged;
   }

@@ -98,7 +98,13 @@ export class SessionFeature implements ShardFeature<Operation>, CommandGuard {
     return command.session === NO_SESSION ? undefined : this.#admit(command, this.#isOfClient(command));
   }
 
-  #admit({ session, sequence, ackedBelow }: CommandOrigin, isOfClient: boolean): Reply | undefined {
+  #idOf({ session, sequence }: CommandOrigin, isOfClient: boolean): number {
+    return isOfClient && this.#state.ownership.hasMoved ? this.#ofClients.resolve(session, sequence) : session;
+  }
+
+  #admit(origin: CommandOrigin, isOfClient: boolean): Reply | undefined {
+    const { sequence, ackedBelow } = origin;
+    const session = this.#idOf(origin, isOfClient);
     const reply = isOfClient
       ? this.#ofClients.admit(session, sequence, ackedBelow)
       : this.#ofNodes.admit(session, sequence, ackedBelow, this.#state.context.nowMs);
@@ -116,8 +122,9 @@ export class SessionFeature implements ShardFeature<Operation>, CommandGuard {
   }
 
   after(command: CommandView, reply: Reply): void {
-    const { session, sequence, slot } = command;
-    if (session === NO_SESSION) return;
+    const { sequence, slot } = command;
+    if (command.session === NO_SESSION) return;
+    const session = this.#idOf(command, this.#isOfClient(command));
     // The coordinator runs a refused command under the same sequence number, so the refusal must not take it.
     if (needsCoordinator(reply) && this.#isOfClient(command)) return;
     const stored = this.keepIfLarge(session, sequence, reply);
@@ -150,7 +157,16 @@ export class SessionFeature implements ShardFeature<Operation>, CommandGuard {
     return this.#admit(origin, true);
   }
 
-  recordForClient({ origin: { session, sequence }, reply }: SessionReply): void {
+  clientSessionRows(): Uint8Array[] {
+    return this.#ofClients.rows();
+  }
+
+  adoptClientSessions(rows: readonly Uint8Array[]): void {
+    for (const row of rows) this.#ofClients.adopt(row);
+  }
+
+  recordForClient({ origin, reply }: SessionReply): void {
+    const [session, sequence] = [this.#idOf(origin, true), origin.sequence];
     if (this.#ofClients.has(session))
       this.#ofClients.store(session, sequence, this.keepIfLarge(session, sequence, reply));
   }

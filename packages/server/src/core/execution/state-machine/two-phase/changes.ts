@@ -3,6 +3,14 @@ import type { UnlinkedPage } from "../../../storage/btree/index.ts";
 import { newRow, type RowKind } from "../../../storage/store/index.ts";
 import { type Reply, type RowChange, replyBytes } from "../../commands/index.ts";
 import type { CommandOrigin } from "../entry.ts";
+import {
+  type Acquisition,
+  type Release,
+  readAcquisition,
+  readRelease,
+  writeAcquisition,
+  writeRelease,
+} from "../moves/format.ts";
 import { decodeReply, encodeReply } from "../reply.ts";
 import { piecesOf, ReplyAssembler } from "../reply-pieces.ts";
 import {
@@ -10,11 +18,13 @@ import {
   readDatabase,
   readFlag,
   readList,
+  readOptional,
   readOptionalBlock,
   readPage,
   readSlot,
   writeFlag,
   writeList,
+  writeOptional,
   writeOptionalBlock,
   writePage,
   writeSlotKey,
@@ -57,7 +67,12 @@ export interface ShardChanges {
   readonly scripts: readonly ScriptChange[];
   /** The replies for clients' own sessions. */
   readonly replies: readonly SessionReply[];
+  /** The shard gives slots away, or gets some. */
+  readonly release?: Release | undefined;
+  readonly acquisition?: Acquisition | undefined;
 }
+
+export const NO_CHANGES: ShardChanges = { flushes: [], values: [], rows: [], swaps: [], scripts: [], replies: [] };
 
 const DELETED = 0;
 const REPLY_PIECE_BYTES: number = 64 * 1024;
@@ -138,6 +153,8 @@ export function writeChanges(out: ByteWriter, changes: ShardChanges): void {
   writeList(out, changes.swaps, (_, pair) => out.bytes(Uint8Array.from(pair)));
   writeList(out, changes.scripts, writeScript);
   writeList(out, changes.replies, writeSessionReply);
+  writeOptional(out, changes.release, writeRelease);
+  writeOptional(out, changes.acquisition, writeAcquisition);
 }
 
 /** The result holds views of the input. */
@@ -148,4 +165,6 @@ export const readChanges = (input: ByteReader): ShardChanges => ({
   swaps: readList(input, () => [readDatabase(input), readDatabase(input)] as const),
   scripts: readList(input, readScript),
   replies: readList(input, readSessionReply),
+  release: readOptional(input, readRelease),
+  acquisition: readOptional(input, readAcquisition),
 });

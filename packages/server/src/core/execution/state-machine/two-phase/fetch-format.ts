@@ -2,8 +2,10 @@
 
 import { type ByteReader, type ByteWriter, latin1, latin1Bytes } from "../../../base/index.ts";
 import { newRow, type Row, type RowHead, type RowKind } from "../../../storage/store/index.ts";
-import { type Codec, codec, type KeyVersion } from "./operations.ts";
+import type { KeyVersion } from "./operations.ts";
 import {
+  type Codec,
+  codec,
   type NumberedPage,
   readFlag,
   readList,

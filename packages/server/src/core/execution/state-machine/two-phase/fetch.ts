@@ -1,7 +1,7 @@
 import { EMPTY_BYTES, HEAD_VALUE_BYTES_MAX, type Slot } from "../../../base/index.ts";
 import { idOf } from "../../../storage/btree/index.ts";
-import { newRow, type RowHead, RowKind } from "../../../storage/store/index.ts";
-import { bulk, NOT_RESIDENT, type Reply } from "../../commands/index.ts";
+import { newRow, RowKind } from "../../../storage/store/index.ts";
+import { bulk, NOT_RESIDENT, type Reply, versionOf } from "../../commands/index.ts";
 import type { CommandState } from "../command-state.ts";
 import { FETCH_REPLY_CODEC, type Fetch, type FetchedKey, type KeyQuery } from "./fetch-format.ts";
 import type { NumberedPage } from "./wire.ts";
@@ -12,15 +12,8 @@ const FETCH_REPLY_BYTES: number = 4 * 1024 * 1024;
 const FETCH_MISSES_MAX = 256;
 
 /**
- * The version by which the coordinator recognizes a row, or 0 if there is none. It is the version that WATCH uses, so
- * it also changes when SWAPDB puts another row in the key's place.
- */
-export const fetchedVersion = ({ context }: Pick<CommandState, "context">, slot: Slot, row: RowHead | null): number =>
-  row === null ? 0 : Math.max(row.version, context.lastSwapOf(slot));
-
-/**
  * One run of the coordinator's fetch. It ignores locks and expiry, and needs no ReadIndex round, because the prepare
- * validates every row that the batch has used. The caller must have called `context.begin`.
+ * validates every row that the batch has used. Rows have the versions that WATCH uses, which also show a SWAPDB. The caller must have called `context.begin`.
  */
 export class FetchRun {
   readonly #state: CommandState;
@@ -58,7 +51,7 @@ export class FetchRun {
     if (head === undefined) context.missing.push({ slot, key: context.latin1(key), headOnly: true });
     if (!head) return { row: query.version === 0 ? undefined : null, pages: [] };
 
-    const version = fetchedVersion(this.#state, slot, head);
+    const version = versionOf(context, slot, head);
     const isUnchanged = version === query.version;
     const wantsPayload =
       query.needsValue || head.kind !== RowKind.string || head.payload.length <= HEAD_VALUE_BYTES_MAX;

@@ -6,7 +6,8 @@ import { newRow, RowKind } from "../../../storage/store/index.ts";
 import { bulk, integer } from "../../commands/index.ts";
 import type { ShardChanges } from "./changes.ts";
 import { FETCH_CODEC, FETCH_REPLY_CODEC } from "./fetch-format.ts";
-import { type Codec, DECISION_CODEC, FINISH_CODEC, LOCK_CODEC, PREPARE_CODEC, VOTE_CODEC } from "./operations.ts";
+import { DECISION_CODEC, FINISH_CODEC, LOCK_CODEC, PREPARE_CODEC, VOTE_CODEC } from "./operations.ts";
+import { type Codec } from "./wire.ts";
 
 const golden = fileURLToPath(new URL("golden/operations.hex", import.meta.url));
 const batch = { term: 7, counter: 2 ** 33 };

@@ -1,6 +1,6 @@
 import { ShortInput } from "../../../base/index.ts";
 import { err, type NOT_RESIDENT, type Reply } from "../../commands/index.ts";
-import type { Codec } from "./operations.ts";
+import type { Codec } from "./wire.ts";
 
 const MALFORMED = err("a message of the coordinator cannot be decoded; the nodes' versions do not fit");
 
@@ -9,16 +9,20 @@ const MALFORMED = err("a message of the coordinator cannot be decoded; the nodes
  * applied would stop every replica.
  */
 export function withDecoded<Message>(
-  { decode }: Codec<Message>,
+  codec: Codec<Message>,
   bytes: Uint8Array,
   handle: (message: Message) => Reply | typeof NOT_RESIDENT,
 ): Reply | typeof NOT_RESIDENT {
-  let message: Message;
+  const message = tryDecode(codec, bytes);
+  return message === undefined ? MALFORMED : handle(message);
+}
+
+/** Returns undefined if the bytes are malformed. */
+export function tryDecode<Message>(codec: Codec<Message>, bytes: Uint8Array): Message | undefined {
   try {
-    message = decode(bytes);
+    return codec.decode(bytes);
   } catch (error) {
-    if (error instanceof ShortInput || error instanceof RangeError) return MALFORMED;
+    if (error instanceof ShortInput || error instanceof RangeError) return undefined;
     throw error;
   }
-  return handle(message);
 }

@@ -1,4 +1,4 @@
-import { ByteReader, ByteWriter, databaseOf, type Slot } from "../../../base/index.ts";
+import { ByteReader, ByteWriter, databaseOf, isInRange, type Slot, type SlotRange } from "../../../base/index.ts";
 import type { Databases } from "../databases.ts";
 import type { CommandOrigin } from "../entry.ts";
 import { LOCK_CODEC, type Lock, PREPARE_CODEC, type Prepare } from "./operations.ts";
@@ -60,6 +60,8 @@ export class HeldBatch implements LockCheck {
   readonly id: BatchId;
   readonly reads: ReadLockCheck = new ReadLockCheck(this);
   prepared: Prepare | undefined;
+  /** The slots that are locked for a handover. */
+  range: SlotRange | undefined;
   readonly #databases: Databases;
   readonly #latin1: (bytes: Uint8Array) => string;
   /** Look-ups in other slots pass without building the key's name. */
@@ -84,6 +86,8 @@ export class HeldBatch implements LockCheck {
 
   lockOf(slot: Slot, key: Uint8Array): KeyLock | undefined {
     if (this.#changesAll) return "changed";
+    if (this.range !== undefined && isInRange(this.range, slot))
+      return this.prepared === undefined ? "read" : "changed";
     const lock = this.#slots.has(slot) ? this.#keys.get(this.#nameOf(slot, key)) : undefined;
     return lock ?? (this.#isWholeShard ? "read" : undefined);
   }
@@ -112,8 +116,10 @@ export class HeldBatch implements LockCheck {
     const count = this.#keys.size;
     for (const key of lock.keys) this.#add(key, "read");
     // A repeated operation adds nothing.
-    if (this.#keys.size > count || (lock.isWholeShard && !this.#isWholeShard))
-      this.#records.push([RecordKind.lock, bytes]);
+    const isWider =
+      (lock.isWholeShard && !this.#isWholeShard) || (lock.range !== undefined && this.range === undefined);
+    if (isWider || this.#keys.size > count) this.#records.push([RecordKind.lock, bytes]);
+    this.range ??= lock.range;
     this.#isWholeShard ||= lock.isWholeShard;
   }
 

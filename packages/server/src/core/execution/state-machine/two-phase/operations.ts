@@ -3,9 +3,18 @@
  * All of them are idempotent, so they need no session.
  */
 
-import { ByteReader, ByteWriter, DATABASES, type GroupId, latin1, latin1Bytes } from "../../../base/index.ts";
+import {
+  type ByteReader,
+  type ByteWriter,
+  DATABASES,
+  type GroupId,
+  latin1,
+  latin1Bytes,
+  type SlotRange,
+} from "../../../base/index.ts";
 import type { FoundKey } from "../../../storage/store/index.ts";
 import type { Reply } from "../../commands/index.ts";
+import { readRange, readSlotReport, type SlotReport, writeRange, writeSlotReport } from "../moves/format.ts";
 import { decodeReply, encodeReply } from "../reply.ts";
 import {
   readChanges,
@@ -17,35 +26,21 @@ import {
 } from "./changes.ts";
 import {
   type BatchId,
+  type Codec,
+  codec,
   readBatchId,
   readDatabase,
   readFlag,
   readList,
+  readOptional,
   readSlot,
   type SlotKey,
   writeBatchId,
   writeFlag,
   writeList,
+  writeOptional,
   writeSlotKey,
 } from "./wire.ts";
-
-/** Converts a message to bytes and back. `decode` returns views of its input, and throws `ShortInput` if that is malformed. */
-export interface Codec<Message> {
-  encode(message: Message): Uint8Array;
-  decode(bytes: Uint8Array): Message;
-}
-
-export const codec = <Message>(
-  write: (out: ByteWriter, message: Message) => void,
-  read: (input: ByteReader) => Message,
-): Codec<Message> => ({
-  encode(message) {
-    const out = new ByteWriter();
-    write(out, message);
-    return out.view();
-  },
-  decode: (bytes) => read(new ByteReader(bytes)),
-});
 
 /** Locks keys before the coordinator fetches them, so that the batch cannot fail on them. */
 export interface Lock {
@@ -54,20 +49,24 @@ export interface Lock {
   readonly isWholeShard: boolean;
   /** The databases whose keys the reply lists. This requires `isWholeShard`. */
   readonly listed: readonly number[];
+  /** All keys of these slots, in all databases. */
+  readonly range?: SlotRange | undefined;
 }
 
 export const LOCK_CODEC: Codec<Lock> = codec<Lock>(
-  (out, { batch, keys, isWholeShard, listed }) => {
+  (out, { batch, keys, isWholeShard, listed, range }) => {
     writeBatchId(out, batch);
     writeList(out, keys, writeSlotKey);
     writeFlag(out, isWholeShard);
     writeList(out, listed, (_, database) => out.u8(database));
+    writeOptional(out, range, writeRange);
   },
   (input) => ({
     batch: readBatchId(input),
     keys: readList(input, () => ({ slot: readSlot(input), key: input.block() })),
     isWholeShard: readFlag(input),
     listed: readList(input, readDatabase),
+    range: readOptional(input, readRange),
   }),
 );
 
@@ -217,15 +216,14 @@ export interface FinishReply {
   /** The last batch that the shard has applied, and the version that its rows got. */
   readonly applied: BatchId;
   readonly version: number;
-  /** The shard's seeds for hashing members. */
-  readonly seeds: readonly [number, number];
+  readonly slots: SlotReport;
 }
 
 export const FINISH_REPLY_CODEC: Codec<FinishReply> = codec<FinishReply>(
-  (out, { applied, version, seeds }) => {
+  (out, { applied, version, slots }) => {
     writeBatchId(out, applied);
     out.u64(version);
-    for (const seed of seeds) out.u32(seed);
+    writeSlotReport(out, slots);
   },
-  (input) => ({ applied: readBatchId(input), version: input.u64(), seeds: [input.u32(), input.u32()] }),
+  (input) => ({ applied: readBatchId(input), version: input.u64(), slots: readSlotReport(input) }),
 );

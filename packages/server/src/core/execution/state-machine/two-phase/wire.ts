@@ -1,8 +1,8 @@
 /** Fields that the messages of two-phase commit share (docs/formats/cross-shard.md). */
 
 import {
-  type ByteReader,
-  type ByteWriter,
+  ByteReader,
+  ByteWriter,
   DATABASES,
   databaseOf,
   isInAnySlots,
@@ -73,6 +73,18 @@ export function readList<Item>(input: ByteReader, read: (input: ByteReader) => I
 export const writeFlag = (out: ByteWriter, flag: boolean): void => out.u8(flag ? 1 : 0);
 export const readFlag = (input: ByteReader): boolean => input.u8() === 1;
 
+export function writeOptional<Item>(
+  out: ByteWriter,
+  item: Item | undefined,
+  write: (out: ByteWriter, item: Item) => void,
+): void {
+  writeFlag(out, item !== undefined);
+  if (item !== undefined) write(out, item);
+}
+
+export const readOptional = <Item>(input: ByteReader, read: (input: ByteReader) => Item): Item | undefined =>
+  readFlag(input) ? read(input) : undefined;
+
 /** Writes a flag, followed by a block if the bytes exist. */
 export function writeOptionalBlock(out: ByteWriter, bytes: Uint8Array | null): void {
   writeFlag(out, bytes !== null);
@@ -90,3 +102,21 @@ export function writePage(out: ByteWriter, [number, bytes]: NumberedPage): void 
 }
 
 export const readPage = (input: ByteReader): NumberedPage => [input.u32(), readOptionalBlock(input)];
+
+/** Converts a message to bytes and back. `decode` returns views of its input, and throws `ShortInput` if that is malformed. */
+export interface Codec<Message> {
+  encode(message: Message): Uint8Array;
+  decode(bytes: Uint8Array): Message;
+}
+
+export const codec = <Message>(
+  write: (out: ByteWriter, message: Message) => void,
+  read: (input: ByteReader) => Message,
+): Codec<Message> => ({
+  encode(message) {
+    const out = new ByteWriter();
+    write(out, message);
+    return out.view();
+  },
+  decode: (bytes) => read(new ByteReader(bytes)),
+});

@@ -1,4 +1,13 @@
-import { type GroupId, groupId, hashSlotOf, latin1Bytes, SLOT_COUNT, type Slot, slot } from "../../../base/index.ts";
+import {
+  type GroupId,
+  groupId,
+  hashSlotOf,
+  isInRange,
+  latin1Bytes,
+  SLOT_COUNT,
+  type Slot,
+  slot,
+} from "../../../base/index.ts";
 import {
   type CommandSpec,
   commandByName,
@@ -11,7 +20,14 @@ import {
 } from "../../../execution/commands/index.ts";
 import { shown } from "../../../execution/commands/testing/rows.ts";
 import { testEngine } from "../../../execution/scripting/testing/engine.ts";
-import { COMMAND_LIMITS, type CommandOrigin, FETCH, Opcode } from "../../../execution/state-machine/index.ts";
+import {
+  COMMAND_LIMITS,
+  type CommandOrigin,
+  EXPORT_ROWS,
+  FETCH,
+  Opcode,
+} from "../../../execution/state-machine/index.ts";
+import { type ClusterMap, editMap, layoutOf, type MapEdit, type SlotAssignment } from "../../cluster/index.ts";
 import type { Request, Rerouted } from "../../replica/index.ts";
 import { Coordinator } from "../coordinator.ts";
 import type { CoordinatorDependencies } from "../types.ts";
@@ -58,6 +74,7 @@ export class TestCluster {
   /** The coordinator's own group. */
   readonly own: TestShard;
   readonly coordinator: Coordinator;
+  map: ClusterMap;
   /** The messages in flight, with the decision's proposal. */
   readonly messages: { readonly group: GroupId; readonly request: Request }[] = [];
   /** These shards answer every message with the error. */
@@ -68,9 +85,16 @@ export class TestCluster {
 
   constructor(count: number, seedOf: (shard: number) => number = () => 1, batchBytesMax: number = 2 ** 28) {
     const groups = Array.from({ length: count }, (_, at) => groupId(at + 1));
-    this.shards = groups.map(
-      (group) => new TestShard(group, (at) => this.shardOf(at).group, this.clock, seedOf(group)),
-    );
+    const firstOwnerOf = (at: Slot): GroupId => groupId(1 + Math.floor((hashSlotOf(at) * count) / SLOT_COUNT));
+    const first = (shard: number): number => Math.ceil((shard * SLOT_COUNT) / count);
+    const shards = groups.map((group) => ({
+      group,
+      epoch: 1,
+      slots: [{ from: first(group - 1), to: first(group) - 1 }],
+    }));
+    this.map = { version: 0, shards, slotlessShards: [], coordinator: count + 1 } as unknown as ClusterMap;
+    const currentMap = (): ClusterMap => this.map;
+    this.shards = groups.map((group) => new TestShard(group, firstOwnerOf, this.clock, seedOf(group)));
     const own = new TestShard(groupId(count + 1), ONE_SHARD, this.clock, 1);
     this.own = own;
     const send = (group: GroupId, request: Request): void => void this.messages.push({ group, request });
@@ -89,7 +113,9 @@ export class TestCluster {
     this.coordinator = new Coordinator({
       env: { ...own.world.env, wallMs: now, monotonicMs: now, random32, requestIteration: () => undefined },
       map: {
-        current: { shards: groups.map((group) => ({ group })), coordinator: own.group },
+        get current() {
+          return currentMap();
+        },
         shardOf: (at: Slot) => this.shardOf(at).group,
       },
       replicas: new Map([[own.group, replica]]),
@@ -99,6 +125,10 @@ export class TestCluster {
         retry: () => undefined,
       }),
       scripts: () => ({ engine: testEngine, onEffect: () => undefined }),
+      proposeEdit: (edit: MapEdit, complete: () => void) => {
+        this.map = editMap(this.map, edit, this.map.version + 1);
+        complete();
+      },
       commandLimits: COMMAND_LIMITS,
       batchBytesMax,
       warnings: { log: () => undefined },
@@ -106,8 +136,28 @@ export class TestCluster {
     this.settle();
   }
 
+  /** The owner according to the map. */
   shardOf(at: Slot): TestShard {
-    return this.shards[Math.floor((hashSlotOf(at) * this.shards.length) / SLOT_COUNT)] as TestShard;
+    return this.shards[layoutOf(this.map).find((range) => isInRange(range, at))!.group - 1] as TestShard;
+  }
+
+  reshard(target: readonly SlotAssignment[]): void {
+    const { version } = this.map;
+    this.map = editMap(
+      this.map,
+      { expected: version, reshard: { target, bytesPerSecond: Number.POSITIVE_INFINITY } },
+      version + 1,
+    );
+  }
+
+  /** Lets time pass until the order to move slots has been carried out. */
+  finishMoves(): void {
+    for (let ticks = 0; this.map.reshard !== undefined; ticks += 1) {
+      if (ticks > 100) throw new Error("the slots do not arrive");
+      this.clock.nowMs += 100;
+      this.coordinator.tick();
+      this.settle();
+    }
   }
 
   submit(parsed: Parsed, complete: (reply: Reply) => void, origin?: CommandOrigin): void {
@@ -131,6 +181,7 @@ export class TestCluster {
     const { spec, args } = request;
     const failure = this.failures.get(group)?.(spec);
     if (failure !== undefined) return request.complete(errorReply(failure, "injected"));
+    if (spec === EXPORT_ROWS) return request.complete(shard.exportRows(args));
     request.complete(
       spec === FETCH ? (shard.read(spec, slot(0), args) as Reply) : shard.apply(spec.opcode, slot(0), args),
     );

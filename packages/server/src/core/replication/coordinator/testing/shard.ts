@@ -9,11 +9,13 @@ import {
   initialSystemRows,
   Opcode,
   ShardStateMachine,
+  TRANSFER_STEP_CODEC,
 } from "../../../execution/state-machine/index.ts";
 import { EntryKind } from "../../../raft/index.ts";
 import type { Keyspace, Pins } from "../../../storage/store/index.ts";
 import { keyClass, keyspaceStart, RowClass } from "../../../storage/store/layout.ts";
 import { World } from "../../../storage/store/testing/world.ts";
+import { SlotExports } from "../../replica/slot-export.ts";
 
 const CACHE_BYTES = 8 * 1024 * 1024;
 
@@ -24,6 +26,7 @@ export class TestShard {
   machine!: ShardStateMachine;
   term = 1;
   #keyspace!: Keyspace;
+  #exports!: SlotExports;
   readonly #shardOf: ShardOf;
   readonly #clock: { readonly nowMs: number };
 
@@ -46,6 +49,7 @@ export class TestShard {
     const machine = new ShardStateMachine(this.world.env, keyspace, commandByOpcode, undefined, {}, scripts);
     this.#keyspace = keyspace;
     this.machine = machine;
+    this.#exports = new SlotExports(this.world.env, store, { stateMachine: machine, keyspace });
     keyspace.setOwner({
       get hasRows() {
         return machine.hasRows;
@@ -102,6 +106,10 @@ export class TestShard {
     const database = this.#keyspace.database(number)!;
     const page = this.world.get<{ keys: never[] }>((done) => store?.keys(database, range, done as never));
     this.machine.takeKeys(number, page.keys);
+  }
+
+  exportRows(args: readonly Uint8Array[]): Reply {
+    return this.world.get<Reply>((done) => this.#exports.next(TRANSFER_STEP_CODEC.decode(args[0]!), done));
   }
 
   /** Runs a linearizable read. Returns undefined if it has to wait for a batch. */

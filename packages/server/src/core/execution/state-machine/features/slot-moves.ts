@@ -1,0 +1,164 @@
+import { DATABASES, databaseOf, hashSlotOf, inDatabase, isInRange, mark, type SlotRange } from "../../../base/index.ts";
+import type { RowNeed } from "../../../storage/store/index.ts";
+import { bulk, errorReply, NEEDS_COORDINATOR, NOT_RESIDENT, type Reply } from "../../commands/index.ts";
+import type { CommandState } from "../command-state.ts";
+import type { CommandView } from "../entry.ts";
+import type { CommandGuard, ShardFeature, SystemRowWriter } from "../feature.ts";
+import { CHANGES_CODEC, type Handover } from "../moves/export-format.ts";
+import { SLOT_REPORT_CODEC, TRANSFER_STEP_CODEC, type TransferStep } from "../moves/format.ts";
+import type { SlotOwnership } from "../moves/ownership.ts";
+import { type SlotSource } from "../moves/source.ts";
+import { isClientCommand } from "../opcodes.ts";
+import { applyChanges } from "../two-phase/apply-changes.ts";
+import { NO_CHANGES, ScriptAction, type ShardChanges } from "../two-phase/changes.ts";
+import { withDecoded } from "../two-phase/handler.ts";
+import { compareBatchIds } from "../two-phase/wire.ts";
+import type { SessionFeature } from "./sessions.ts";
+
+const NOT_IMPORTING = errorReply("CONFLICT", "the shard does not take part in this transfer, or no longer");
+
+/**
+ * A shard's side of moving slots (docs/inside/resharding.md). Imports write only rows of slots that the shard does not
+ * own, which no command can see. The owner changes only in a batch of the coordinator, on both shards together.
+ */
+export class SlotMoveFeature implements ShardFeature<"importRows" | "importRowsGrowing">, CommandGuard, SlotSource {
+  readonly guard: CommandGuard = this;
+  readonly ownership: SlotOwnership;
+  readonly #state: CommandState;
+  readonly #sessions: SessionFeature;
+
+  constructor(state: CommandState, sessions: SessionFeature) {
+    this.ownership = state.ownership;
+    this.#state = state;
+    this.#sessions = sessions;
+  }
+
+  readonly operations: ShardFeature<"importRows" | "importRowsGrowing">["operations"] = {
+    importRows: (command, place) => this.#onImport(command, place),
+    importRowsGrowing: (command, place) => this.#onImport(command, place),
+  };
+
+  #onImport({ args }: CommandView, place: number): Reply | typeof NOT_RESIDENT {
+    return withDecoded(TRANSFER_STEP_CODEC, args[0] as Uint8Array, (step) =>
+      withDecoded(CHANGES_CODEC, args[1] as Uint8Array, (changes) => this.importRows(step, changes, place)),
+    );
+  }
+
+  /**
+   * A command belongs to the shard of its first key, even if it never touches that key. Otherwise the session of a
+   * client could store the reply here while a retry runs at the slot's new owner.
+   */
+  before({ opcode, slot }: CommandView): Reply | undefined {
+    const locked = this.#state.participant.held?.range;
+    const isElsewhere = this.ownership.excludes(slot) || (locked !== undefined && isInRange(locked, slot));
+    return isElsewhere && isClientCommand(opcode) ? NEEDS_COORDINATOR : undefined;
+  }
+
+  after(): void {}
+
+  save({ put }: SystemRowWriter): void {
+    this.ownership.writeChanges(put);
+  }
+
+  // --- The destination
+
+  importRows(step: TransferStep, changes: ShardChanges, place: number): Reply | typeof NOT_RESIDENT {
+    const { context, limits, participant } = this.#state;
+    const { ownership } = this;
+    // The rows must stay as they are from the vote for a handover until its end.
+    if (participant.held?.prepared?.changes.acquisition !== undefined) return NOT_IMPORTING;
+    if (step.chunk === 0 && this.#mayBegin(step)) ownership.beginImport(step.transfer, step.range);
+    const progress = compareBatchIds(step.transfer, ownership.transfer) === 0 ? ownership.import : undefined;
+    if (progress === undefined || step.chunk > progress.chunks + 1 || !isWithin(progress.range, changes)) {
+      mark("move: import rejected");
+      return NOT_IMPORTING;
+    }
+    if (step.chunk === progress.chunks + 1) {
+      context.begin(limits);
+      const rows = { ...NO_CHANGES, rows: changes.rows, values: changes.values };
+      if (!applyChanges(this.#state, rows, place)) return NOT_RESIDENT;
+      ownership.countChunk(progress);
+      if (step.isCleanup && step.isFinal) ownership.endCleanup(progress.range);
+    }
+    return bulk(SLOT_REPORT_CODEC.encode(ownership.report));
+  }
+
+  /** A copy needs an empty range, because it sends no deletions for the rows that an earlier transfer has left. */
+  #mayBegin({ transfer, range, isCleanup }: TransferStep): boolean {
+    const { ownership } = this;
+    const isNew = compareBatchIds(transfer, ownership.transfer) > 0;
+    return isNew && ownership.ownedIn(range).length === 0 && (isCleanup || !ownership.hasForeignRowsIn(range));
+  }
+
+  // --- The handover
+
+  /** Whether the shard may vote for these changes. */
+  mayHandOver({ release, acquisition }: ShardChanges): boolean {
+    const { ownership } = this;
+    const locked = this.#state.participant.held?.range;
+    if (release !== undefined) return locked?.from === release.range.from && locked.to === release.range.to;
+    if (acquisition === undefined) return true;
+    const isSameTransfer = compareBatchIds(acquisition.transfer, ownership.transfer) === 0;
+    return isSameTransfer && ownership.import?.chunks === acquisition.chunks;
+  }
+
+  handOver({ release, acquisition }: ShardChanges): void {
+    const { context, counts } = this.#state;
+    if (release !== undefined) {
+      this.ownership.release(release.range);
+      for (const [database, number] of release.gcItems) context.pages.emptyGcItem(database, number);
+    } else if (acquisition !== undefined) {
+      this.ownership.acquire(acquisition.slots);
+      context.pages.adoptCounters(acquisition);
+      this.#sessions.adoptClientSessions(acquisition.sessions);
+    } else return;
+    mark("move: slots handed over");
+    counts.recount();
+    // Blocked clients must wait at the new owner.
+    context.watch?.allWritten();
+  }
+
+  // --- The source
+
+  get databaseNumbers(): readonly number[] {
+    return Array.from({ length: DATABASES }, (_, database) => this.#state.databases.numberOf(database));
+  }
+
+  get gcItemCount(): number {
+    return this.#state.context.pages.gcItemCount;
+  }
+
+  handoverOf({ transfer, range, chunk }: TransferStep): Handover | RowNeed[] {
+    const { context, limits, texts } = this.#state;
+    context.begin(limits);
+    const items = context.pages.gcItems().filter(({ slot }) => isInRange(range, slot));
+    if (context.missing.length > 0) return context.missing;
+    const numbers = this.databaseNumbers;
+    const values = items.map(({ slot, valueId, pages }) => ({
+      slot: inDatabase(numbers.indexOf(databaseOf(slot)), hashSlotOf(slot)),
+      valueId,
+      pages: [],
+      unlinked: pages,
+    }));
+    const scripts = texts.all.map(({ sha, bytes, pinned }) => ({
+      action: pinned ? ScriptAction.pin : ScriptAction.use,
+      sha,
+      text: bytes,
+    }));
+    const slots = this.ownership.ownedIn(range).map((owned) => ({ ...owned, epoch: owned.epoch + 1 }));
+    const sessions = this.#sessions.clientSessionRows();
+    const gcItems = items.map(({ slot, number }) => [databaseOf(slot), number] as const);
+    return {
+      source: { ...NO_CHANGES, release: { range, gcItems } },
+      destination: {
+        ...NO_CHANGES,
+        values,
+        scripts,
+        acquisition: { transfer, chunks: chunk, slots, sessions, ...context.pages.counters },
+      },
+    };
+  }
+}
+
+const isWithin = (range: SlotRange, { rows, values }: ShardChanges): boolean =>
+  rows.every(({ slot }) => isInRange(range, slot)) && values.every(({ slot }) => isInRange(range, slot));

@@ -1,0 +1,177 @@
+import { ByteReader, ByteWriter, hashSlotOf, SLOT_COUNT, type Slot, type SlotRange } from "../../../base/index.ts";
+import { type BatchId, NO_BATCH, readBatchId, readFlag, writeBatchId, writeFlag } from "../two-phase/wire.ts";
+import { type OwnedRange, readRange, readSlotReport, type SlotReport, writeRange, writeSlotReport } from "./format.ts";
+
+const ROW = "slots";
+
+/** The transfer whose chunks a shard accepts. */
+export interface Import {
+  readonly range: SlotRange;
+  chunks: number;
+}
+
+/** What a shard has of a slot: the slot itself, possibly rows although it is not the owner, or nothing. */
+type SlotState = OwnedRange | "foreign" | undefined;
+
+/** Returns the maximal ranges of slots that have the same state, except those without one. */
+function runsOf<State>(stateOf: (slot: number) => State | undefined): (SlotRange & { readonly state: State })[] {
+  const runs: { from: number; to: number; state: State }[] = [];
+  for (let slot = 0; slot < SLOT_COUNT; slot += 1) {
+    const [state, last] = [stateOf(slot), runs.at(-1)];
+    if (state === undefined) continue;
+    if (last?.state === state && last.to === slot - 1) last.to = slot;
+    else runs.push({ from: slot, to: slot, state });
+  }
+  return runs;
+}
+
+/**
+ * The slots that a shard owns. This is replicated state, so a command is refused at the same log position on every
+ * replica, whatever their nodes' maps say. Until a shard first takes part in a move it stores nothing here and owns the
+ * slots of the cluster's first assignment, and no node sends it a command for other slots.
+ */
+export class SlotOwnership {
+  /** The latest transfer that has begun here, and its state until it ends or is cancelled. */
+  transfer: BatchId = NO_BATCH;
+  import: Import | undefined;
+  readonly #ownsAtFirst: (slot: Slot) => boolean;
+  readonly #firstSeeds: () => readonly [number, number];
+  /** Slots with the same history share one object, whose bounds mean nothing. */
+  #slots: SlotState[] | undefined;
+  #version = 0;
+  #report: SlotReport | undefined;
+  #isDirty = false;
+
+  constructor(
+    row: (name: string) => Uint8Array | undefined,
+    ownsAtFirst: (slot: Slot) => boolean,
+    firstSeeds: () => readonly [number, number],
+  ) {
+    this.#ownsAtFirst = ownsAtFirst;
+    this.#firstSeeds = firstSeeds;
+    const bytes = row(ROW);
+    if (bytes === undefined) return;
+    const input = new ByteReader(bytes);
+    this.#report = readSlotReport(input);
+    this.#version = this.#report.version;
+    this.#slots = tableOf(this.#report);
+    this.transfer = readBatchId(input);
+    if (readFlag(input)) this.import = { range: readRange(input), chunks: input.u64() };
+  }
+
+  /** The shard has taken part in a move, so it may have rows that its key counts do not show. */
+  get hasMoved(): boolean {
+    return this.#slots !== undefined;
+  }
+
+  /** Whether a command must be refused because of this slot. The database in `slot` is ignored. */
+  excludes(slot: Slot): boolean {
+    return this.#slots !== undefined && typeof this.#slots[hashSlotOf(slot)] !== "object";
+  }
+
+  owns(slot: Slot): boolean {
+    return this.#slots === undefined ? this.#ownsAtFirst(slot) : !this.excludes(slot);
+  }
+
+  /** Returns undefined if the slot has the shard's own seeds and epoch 1, or is not owned. */
+  historyOf(slot: Slot): Pick<OwnedRange, "epoch" | "seeds"> | undefined {
+    const state = this.#slots?.[hashSlotOf(slot)];
+    return typeof state === "object" ? state : undefined;
+  }
+
+  get report(): SlotReport {
+    this.#report ??= this.#describe();
+    return this.#report;
+  }
+
+  #describe(): SlotReport {
+    const first = { from: 0, to: 0, epoch: 1, seeds: this.#firstSeeds() };
+    const slots = this.#slots;
+    const runs = runsOf((slot) =>
+      slots === undefined ? (this.#ownsAtFirst(slot as Slot) ? first : undefined) : slots[slot],
+    );
+    const [owned, foreign]: [OwnedRange[], SlotRange[]] = [[], []];
+    for (const { from, to, state } of runs) {
+      const last = owned.at(-1);
+      if (state === "foreign") foreign.push({ from, to });
+      else if (last?.to === from - 1 && haveOneHistory(last, state)) owned[owned.length - 1] = { ...last, to };
+      else owned.push({ ...state, from, to });
+    }
+    return { version: this.#version, owned, foreign };
+  }
+
+  /** The owned parts of a range. */
+  ownedIn({ from, to }: SlotRange): OwnedRange[] {
+    return this.report.owned
+      .filter((range) => range.from <= to && range.to >= from)
+      .map((range) => ({ ...range, from: Math.max(from, range.from), to: Math.min(to, range.to) }));
+  }
+
+  hasForeignRowsIn({ from, to }: SlotRange): boolean {
+    return this.report.foreign.some((range) => range.from <= to && range.to >= from);
+  }
+
+  beginImport(transfer: BatchId, range: SlotRange): void {
+    this.transfer = transfer;
+    this.import = { range, chunks: 0 };
+    this.#set(range, "foreign");
+  }
+
+  countChunk(progress: Import): void {
+    progress.chunks += 1;
+    this.#isDirty = true;
+  }
+
+  /** A flush or a swap would lose imported rows, or leave them in the wrong database. */
+  cancelImport(): void {
+    this.#isDirty ||= this.import !== undefined;
+    this.import = undefined;
+  }
+
+  /** The shard has no rows of the range any more. */
+  endCleanup(range: SlotRange): void {
+    this.import = undefined;
+    this.#set(range, undefined);
+  }
+
+  release(range: SlotRange): void {
+    this.#set(range, "foreign");
+  }
+
+  acquire(ranges: readonly OwnedRange[]): void {
+    this.import = undefined;
+    for (const range of ranges) this.#set(range, range);
+  }
+
+  #set({ from, to }: SlotRange, state: SlotState): void {
+    this.#slots ??= tableOf(this.report);
+    this.#slots.fill(state, from, to + 1);
+    this.#version += 1;
+    this.#report = undefined;
+    this.#isDirty = true;
+  }
+
+  writeChanges(put: (name: string, bytes: Uint8Array) => void): void {
+    if (!this.#isDirty) return;
+    this.#isDirty = false;
+    const out = new ByteWriter();
+    writeSlotReport(out, this.report);
+    writeBatchId(out, this.transfer);
+    writeFlag(out, this.import !== undefined);
+    if (this.import !== undefined) {
+      writeRange(out, this.import.range);
+      out.u64(this.import.chunks);
+    }
+    put(ROW, out.copy());
+  }
+}
+
+const haveOneHistory = (one: OwnedRange, other: OwnedRange): boolean =>
+  one.epoch === other.epoch && one.seeds[0] === other.seeds[0] && one.seeds[1] === other.seeds[1];
+
+function tableOf({ owned, foreign }: SlotReport): SlotState[] {
+  const slots = Array.from({ length: SLOT_COUNT }, (): SlotState => undefined);
+  for (const range of owned) slots.fill(range, range.from, range.to + 1);
+  for (const { from, to } of foreign) slots.fill("foreign", from, to + 1);
+  return slots;
+}

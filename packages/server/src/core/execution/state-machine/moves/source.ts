@@ -1,0 +1,18 @@
+import type { RowNeed } from "../../../storage/store/index.ts";
+import type { Handover } from "./export-format.ts";
+import type { TransferStep } from "./format.ts";
+import type { SlotOwnership } from "./ownership.ts";
+
+/** What a shard's leader needs of the state to export slots. */
+export interface SlotSource {
+  readonly ownership: SlotOwnership;
+  /** The store's number of each of the clients' databases. */
+  readonly databaseNumbers: readonly number[];
+  /** The items in the garbage collection queues. A handover reads them all. */
+  readonly gcItemCount: number;
+  /**
+   * Describes everything of the range other than its rows. The range must be locked. If rows are not in memory, the
+   * result lists them instead.
+   */
+  handoverOf(step: TransferStep): Handover | RowNeed[];
+}

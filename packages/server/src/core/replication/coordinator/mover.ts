@@ -1,0 +1,123 @@
+import { type GroupId, mark, type Slot, type SlotRange } from "../../base/index.ts";
+import type { SlotAssignment } from "../cluster/index.ts";
+import { layoutOf } from "../cluster/index.ts";
+import type { SlotTable } from "./slot-table.ts";
+import type { Task } from "./tasks.ts";
+import { Transfer, type TransferServices } from "./transfer.ts";
+
+/**
+ * The slots of one move. A failed move starts again, so it should not be long. But released clients open a session for
+ * each range of slots that they see, so there should not be many moves either.
+ */
+const MOVE_SLOTS_MAX = 2_048;
+/** The pause after a transfer has failed. */
+const RETRY_MS = 500;
+
+/** A copy and handover if `from` is set, and otherwise the cleanup of rows that `to` has of slots that it does not own. */
+export interface Job {
+  readonly range: SlotRange;
+  readonly from: GroupId | undefined;
+  readonly to: GroupId;
+}
+
+/**
+ * Moves slots until they are where the map's `reshard` wants them, one range at a time. It keeps no state of its own: the
+ * shards report what they own and what they have left over, so the next coordinator simply continues.
+ */
+export class Mover {
+  /** The transfer that is running. */
+  transfer: Transfer | undefined;
+  readonly #services: TransferServices;
+  #isEditInFlight = false;
+  /** The inputs for which there was nothing to do, or nothing to publish. */
+  #idleAt: readonly unknown[] = [];
+  #publishedAt: readonly unknown[] = [];
+
+  constructor(services: TransferServices) {
+    this.#services = services;
+  }
+
+  #inputs(): readonly unknown[] {
+    const { deps, shards } = this.#services;
+    return [deps.map.current, shards.changes];
+  }
+
+  #isNew(inputs: readonly unknown[]): boolean {
+    const { deps, shards } = this.#services;
+    return inputs[0] !== deps.map.current || inputs[1] !== shards.changes;
+  }
+
+  *run(): Task<never> {
+    const { deps, shards, mutex } = this.#services;
+    for (;;) {
+      yield () => this.#isNew(this.#idleAt);
+      yield* mutex.run(shards.refresh());
+      this.#idleAt = this.#inputs();
+      this.publish();
+      const job = this.#nextJob();
+      if (job === undefined) continue;
+      this.transfer = new Transfer(this.#services, job, () => this.#isWanted(job));
+      const isDone = yield* this.transfer.run();
+      this.transfer = undefined;
+      this.#idleAt = [];
+      if (isDone) continue;
+      mark("move: transfer failed");
+      this.#services.counts.failedTransfers += 1;
+      const untilMs = deps.env.monotonicMs() + RETRY_MS;
+      yield () => deps.env.monotonicMs() >= untilMs;
+    }
+  }
+
+  #nextJob(): Job | undefined {
+    const { deps, shards } = this.#services;
+    for (const [group, { foreign }] of shards.reports) {
+      if (foreign[0] !== undefined && !shards.isDown(group)) return { range: foreign[0], from: undefined, to: group };
+    }
+    const moves = (deps.map.current.reshard?.target ?? []).flatMap((wanted) => movesTo(wanted, shards.table));
+    return moves.find(({ from, to }) => !shards.isDown(from) && !shards.isDown(to));
+  }
+
+  /** False once the operator has cancelled or changed the plan. */
+  #isWanted({ range, from, to }: Job): boolean {
+    const target = this.#services.deps.map.current.reshard?.target ?? [];
+    return from === undefined || target.some((one) => one.group === to && one.from <= range.from && one.to >= range.to);
+  }
+
+  /** Tells the meta group of handovers that the map lacks, and of the end of the plan. Call this on every tick. */
+  publish(): void {
+    const { deps, shards } = this.#services;
+    if (this.#isEditInFlight || !this.#isNew(this.#publishedAt)) return;
+    const map = deps.map.current;
+    const layout = layoutOf(map);
+    const moved = shards.table.claims
+      .filter(({ from, to, epoch }) =>
+        layout.some((known) => known.epoch < epoch && known.from <= to && known.to >= from),
+      )
+      .map(({ from, to, group, epoch }) => ({ from, to, group, epoch }));
+    const isClean = [...shards.reports.values()].every(({ foreign }) => foreign.length === 0);
+    const isThere = map.reshard?.target.every((wanted) => movesTo(wanted, shards.table).length === 0);
+    const isComplete = isThere === true && isClean && shards.isSettled && moved.length === 0;
+    if (moved.length === 0 && !isComplete) {
+      this.#publishedAt = this.#inputs();
+      return;
+    }
+    this.#isEditInFlight = true;
+    // If the edit fails, the map still differs on the next tick.
+    deps.proposeEdit(isComplete ? { expected: map.version, reshard: null } : { moved }, () => {
+      this.#isEditInFlight = false;
+    });
+  }
+}
+
+/** The ranges of `wanted` that another shard owns. */
+function movesTo(wanted: SlotAssignment, table: SlotTable): (Job & { readonly from: GroupId })[] {
+  const moves: { range: { from: number; to: number }; from: GroupId; to: GroupId }[] = [];
+  for (let slot = wanted.from; slot <= wanted.to; slot += 1) {
+    const [owner, last] = [table.claimOf(slot as Slot)?.group, moves.at(-1)];
+    if (owner === undefined || owner === wanted.group) continue;
+    const extendsLast = last?.from === owner && last.range.to === slot - 1 && slot - last.range.from < MOVE_SLOTS_MAX;
+    if (extendsLast) last.range.to = slot;
+    else moves.push({ range: { from: slot, to: slot }, from: owner, to: wanted.group });
+  }
+  return moves;
+}

@@ -1,0 +1,48 @@
+import type { Env } from "../../env/index.ts";
+
+/**
+ * A part of the coordinator's work, written as sequential code. It yields a condition whenever it has to wait, and
+ * continues at the start of the first event-loop iteration in which the condition holds. Code that makes a condition true
+ * must request an iteration. A condition on the time needs none, because every tick has an iteration.
+ */
+export type Task<Result> = Generator<() => boolean, Result, void>;
+
+/** Runs a task that never ends. Dropping the runner ends it wherever it waits. */
+export class TaskRunner {
+  readonly #env: Pick<Env, "requestIteration">;
+  readonly #task: Task<never>;
+  #mayContinue: () => boolean = () => true;
+
+  constructor(env: Pick<Env, "requestIteration">, task: Task<never>) {
+    this.#env = env;
+    this.#task = task;
+  }
+
+  /** Continues the task if what it waits for has happened. One call takes one step, so that others get their turn. */
+  step(): void {
+    if (!this.#mayContinue()) return;
+    this.#mayContinue = this.#task.next().value;
+    if (this.#mayContinue()) this.#env.requestIteration();
+  }
+}
+
+/** A lock between tasks, which they get in the order in which they ask. */
+export class TaskMutex {
+  readonly #env: Pick<Env, "requestIteration">;
+  #next = 0;
+  #serving = 0;
+
+  constructor(env: Pick<Env, "requestIteration">) {
+    this.#env = env;
+  }
+
+  *run<Result>(task: Task<Result>): Task<Result> {
+    const number = this.#next;
+    this.#next += 1;
+    if (this.#serving !== number) yield () => this.#serving === number;
+    const result = yield* task;
+    this.#serving += 1;
+    if (this.#serving < this.#next) this.#env.requestIteration();
+    return result;
+  }
+}

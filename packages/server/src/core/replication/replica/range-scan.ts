@@ -1,0 +1,78 @@
+import {
+  DATABASES,
+  databaseOf,
+  hashSlotOf,
+  inDatabase,
+  type Slot,
+  type SlotRange,
+  slot as toSlot,
+} from "../../base/index.ts";
+import { PAGE_NAME_BYTES } from "../../execution/state-machine/index.ts";
+import type { KeyCursor, Keyspace, RowNeed, Store } from "../../storage/store/index.ts";
+
+/** The names that one step of a scan reads. */
+const SCAN_STEP_ROWS = 4_096;
+
+/** Names a key's row or a page: one character for the database and the kind, one for the slot, and then the name. */
+export type RowName = string;
+
+export const nameOf = (slot: Slot, name: string, isPage: boolean): RowName =>
+  String.fromCharCode(databaseOf(slot) + (isPage ? DATABASES : 0), hashSlotOf(slot)) + name;
+
+export const needOf = (name: RowName): RowNeed => ({
+  slot: inDatabase(name.charCodeAt(0) % DATABASES, toSlot(name.charCodeAt(1))),
+  key: name.slice(2),
+  isPage: name.charCodeAt(0) >= DATABASES,
+});
+
+/** The items of the garbage collection queues are stored like pages of slot 0, but belong to no slot. */
+export const isMovedPage = (nameBytes: number): boolean => nameBytes === PAGE_NAME_BYTES;
+
+/** `numbers` has the store's number for each of the clients' databases. */
+export const slotForClients = (stored: Slot, numbers: readonly number[]): Slot =>
+  inDatabase(numbers.indexOf(databaseOf(stored)), stored);
+
+/** Finds the names of the keys and pages of a range of slots, in all databases. It misses no row that exists throughout. */
+export class RangeScan {
+  /** The names that have been found. The caller deletes those that it has dealt with. */
+  readonly names: Set<RowName> = new Set();
+  readonly #store: Store;
+  readonly #keyspace: Keyspace;
+  readonly #range: SlotRange;
+  /** Counts the parts that are done: the keys of database 0, its pages, the keys of database 1, and so on. */
+  #part = 0;
+  #after: KeyCursor | undefined;
+
+  constructor(store: Store, keyspace: Keyspace, range: SlotRange) {
+    this.#store = store;
+    this.#keyspace = keyspace;
+    this.#range = range;
+  }
+
+  get isOver(): boolean {
+    return this.#part === 2 * DATABASES && this.names.size === 0;
+  }
+
+  /** Reads on until there are names or the scan is over. `done` gets false if the keyspace has been dropped. */
+  fill(done: (isReadable: boolean) => void): void {
+    if (this.names.size > 0 || this.isOver) return done(true);
+    if (!this.#store.keyspaces.includes(this.#keyspace)) return done(false);
+    const [number, ofPages] = [this.#part >> 1, this.#part % 2 === 1];
+    const database = this.#keyspace.database(number);
+    if (database === undefined) {
+      this.#part += 1;
+      return this.fill(done);
+    }
+    const after = this.#after ?? { slot: toSlot(this.#range.from), key: undefined };
+    const range = { after, toSlot: toSlot(this.#range.to), keysMax: SCAN_STEP_ROWS, withExpiries: false, ofPages };
+    this.#store.keys(database, range, (page) => {
+      if (page === undefined) return done(false);
+      for (const { slot, key } of page.keys) {
+        if (!ofPages || isMovedPage(key.length)) this.names.add(nameOf(inDatabase(number, slot), key, ofPages));
+      }
+      this.#after = page.complete ? undefined : page.upTo;
+      if (page.complete) this.#part += 1;
+      this.fill(done);
+    });
+  }
+}

@@ -1,0 +1,246 @@
+import { isInRange, latin1Bytes, mark, type Slot } from "../../base/index.ts";
+import type { Env } from "../../env/index.ts";
+import { bulk, errorReply, type Reply, type RowChange } from "../../execution/commands/index.ts";
+import {
+  type BatchId,
+  CHANGES_CODEC,
+  compareBatchIds,
+  EXPORTED_CHUNK_CODEC,
+  type Handover,
+  NO_CHANGES,
+  pageNumberOf,
+  type SlotSource,
+  type StateMachine,
+  type TransferStep,
+  type ValueChange,
+  valueIdOfPage,
+} from "../../execution/state-machine/index.ts";
+import {
+  type Keyspace,
+  NEVER_MS,
+  newRow,
+  type RowNeed,
+  type RowObserver,
+  type Store,
+} from "../../storage/store/index.ts";
+import { isMovedPage, nameOf, needOf, RangeScan, type RowName, slotForClients } from "./range-scan.ts";
+
+/** A chunk ends with the row that reaches this size, or after this many rows. */
+const CHUNK_BYTES: number = 1024 * 1024;
+const CHUNK_ROWS_MAX = 2_048;
+/** The size of rows is unknown at first, so the first chunk has few. */
+const CHUNK_ROWS_MIN = 16;
+/** From this backlog on, every second chunk takes changed rows although the scan is not over. */
+const BACKLOG_INTERLEAVED = 65_536;
+/** The export fails at this backlog, which takes about 200 MiB. The coordinator slows the writers down long before. */
+const BACKLOG_MAX = 2_000_000;
+/** A handover reads the garbage collection queues while the range is locked, so it waits until they are this short. */
+const GC_ITEMS_MAX = 16_384;
+/** An export that has not been asked for a chunk for this long stops tracking changes. */
+const EXPORT_IDLE_MS = 60_000;
+
+const NOT_EXPORTING = errorReply(
+  "CONFLICT",
+  "this replica does not know the transfer, or a flush or a swap has ended it",
+);
+
+interface Exporter {
+  readonly stateMachine: StateMachine;
+  readonly keyspace: Keyspace;
+}
+
+/**
+ * Exports the rows of a range of slots while commands go on changing them. It needs no snapshot: a scan finds the names of
+ * the rows, an observer adds the name of every row that changes, and each chunk carries the rows' present values. When the
+ * range is locked and no name is left, the chunks together are its exact state.
+ */
+class SlotExport implements RowObserver {
+  readonly transfer: BatchId;
+  usedMs = 0;
+  readonly #step: TransferStep;
+  readonly #replica: Exporter;
+  readonly #machine: StateMachine;
+  readonly #keyspace: Keyspace;
+  readonly #source: SlotSource;
+  readonly #numbers: readonly number[];
+  readonly #scan: RangeScan;
+  readonly #env: Pick<Env, "latin1">;
+  readonly #changed: Set<RowName> = new Set();
+  #isBroken = false;
+  #rowsPerChunk = CHUNK_ROWS_MIN;
+  /** The latest chunk. It is kept, because its reply may be lost. */
+  #chunk = 0;
+  #reply: Reply | undefined;
+  #waiters: ((reply: Reply) => void)[] = [];
+
+  constructor(env: Pick<Env, "latin1">, store: Store, replica: Exporter, source: SlotSource, step: TransferStep) {
+    this.transfer = step.transfer;
+    this.#env = env;
+    this.#step = step;
+    this.#replica = replica;
+    this.#machine = replica.stateMachine;
+    this.#keyspace = replica.keyspace;
+    this.#source = source;
+    this.#numbers = source.databaseNumbers;
+    this.#scan = new RangeScan(store, replica.keyspace, step.range);
+    // During a cleanup, only the cleanup itself changes the range.
+    if (!step.isCleanup) this.#keyspace.observer = this;
+  }
+
+  changed(slot: Slot, name: Uint8Array, isPage: boolean): void {
+    if (!isInRange(this.#step.range, slot) || (isPage && !isMovedPage(name.length))) return;
+    if (this.#changed.add(nameOf(slot, this.#env.latin1(name), isPage)).size > BACKLOG_MAX) this.close();
+  }
+
+  cleared(): void {
+    this.close();
+  }
+
+  close(): void {
+    this.#isBroken = true;
+    this.#changed.clear();
+    if (this.#keyspace.observer === this) this.#keyspace.observer = undefined;
+  }
+
+  get #isValid(): boolean {
+    const isSameState = this.#replica.stateMachine === this.#machine && this.#replica.keyspace === this.#keyspace;
+    return (
+      !this.#isBroken && isSameState && this.#source.databaseNumbers.every((number, at) => number === this.#numbers[at])
+    );
+  }
+
+  next(step: TransferStep, done: (reply: Reply) => void): void {
+    if (step.chunk === this.#chunk && this.#reply !== undefined) return done(this.#reply);
+    const isNext = step.chunk === this.#chunk + 1 && this.#waiters.length === 0;
+    if (!isNext && (step.chunk !== this.#chunk || this.#waiters.length === 0)) return done(NOT_EXPORTING);
+    this.#waiters.push(done);
+    if (!isNext) return;
+    this.#chunk = step.chunk;
+    this.#reply = undefined;
+    if (!this.#isValid) return this.#answer(NOT_EXPORTING);
+    this.#scan.fill((isReadable) => (isReadable ? this.#produce(step) : this.#answer(NOT_EXPORTING)));
+  }
+
+  #answer(reply: Reply): void {
+    this.#reply = reply;
+    for (const done of this.#waiters.splice(0)) done(reply);
+  }
+
+  /** Runs `then` with the rows in memory, unless they change again meanwhile. */
+  #fetch(needs: readonly RowNeed[], then: () => void): void {
+    if (!this.#isValid) return this.#answer(NOT_EXPORTING);
+    this.#keyspace.fetch(needs, (pins) => {
+      then();
+      pins.release();
+    });
+  }
+
+  #produce(step: TransferStep, isFetched = false): void {
+    if (!this.#isValid) return this.#answer(NOT_EXPORTING);
+    const takesChanged = this.#scan.isOver || (this.#changed.size >= BACKLOG_INTERLEAVED && step.chunk % 2 === 0);
+    const names = takesChanged ? this.#changed : this.#scan.names;
+    const chunk = new ChunkBuilder(this.#keyspace, this.#numbers, step.isCleanup);
+    const taken: RowName[] = [];
+    const missing: RowNeed[] = [];
+    for (const name of names) {
+      if (chunk.bytes >= CHUNK_BYTES || taken.length + missing.length >= this.#rowsPerChunk) break;
+      const need = needOf(name);
+      if (chunk.add(need)) taken.push(name);
+      else missing.push(need);
+    }
+    if (missing.length > 0 && (!isFetched || taken.length === 0))
+      return this.#fetch(missing, () => this.#produce(step, true));
+    for (const name of taken) names.delete(name);
+    const fitting = Math.ceil((taken.length * CHUNK_BYTES) / Math.max(1, chunk.bytes));
+    if (taken.length > 0)
+      this.#rowsPerChunk = Math.max(CHUNK_ROWS_MIN, Math.min(CHUNK_ROWS_MAX, 4 * this.#rowsPerChunk, fitting));
+    this.#complete(step, chunk.encode(), taken.length);
+  }
+
+  #complete(step: TransferStep, changes: Uint8Array, rows: number): void {
+    const isScanned = this.#scan.isOver;
+    const gcBacklog = step.isCleanup || this.#source.gcItemCount <= GC_ITEMS_MAX ? 0 : this.#source.gcItemCount;
+    const backlog = this.#changed.size + gcBacklog;
+    let handover: Handover | RowNeed[] | undefined;
+    if (step.isFinal && isScanned && backlog === 0 && this.#isValid) handover = this.#source.handoverOf(step);
+    if (Array.isArray(handover)) return this.#fetch(handover, () => this.#complete(step, changes, rows));
+    this.#answer(bulk(EXPORTED_CHUNK_CODEC.encode({ changes, rows, isScanned, backlog, handover })));
+  }
+}
+
+/** Collects the present values of rows. They are views of the store's memory, so `encode` must follow in the same event. */
+class ChunkBuilder {
+  bytes = 0;
+  readonly #keyspace: Keyspace;
+  readonly #numbers: readonly number[];
+  readonly #deletesAll: boolean;
+  readonly #rows: RowChange[] = [];
+  readonly #values: ValueChange[] = [];
+
+  constructor(keyspace: Keyspace, numbers: readonly number[], deletesAll: boolean) {
+    this.#keyspace = keyspace;
+    this.#numbers = numbers;
+    this.#deletesAll = deletesAll;
+  }
+
+  /** Returns false if the row is not in memory. */
+  add({ slot: stored, key, isPage }: RowNeed): boolean {
+    const [slot, name] = [slotForClients(stored, this.#numbers), latin1Bytes(key)];
+    if (isPage === true) {
+      const page = this.#deletesAll ? null : this.#keyspace.page(stored, name, false);
+      if (page === undefined) return false;
+      this.#values.push({ slot, valueId: valueIdOfPage(name), pages: [[pageNumberOf(name), page]], unlinked: [] });
+      this.bytes += name.length + (page?.length ?? 0);
+      return true;
+    }
+    const row = this.#deletesAll ? null : this.#keyspace.get(stored, name, false);
+    if (row === undefined) return false;
+    // The destination adds the marker NEVER_MS itself.
+    this.#rows.push({
+      slot,
+      key: name,
+      row: row?.expiresAtMs === NEVER_MS ? newRow(row.kind, 0, 0, row.payload) : row,
+    });
+    this.bytes += name.length + (row?.payload.length ?? 0);
+    return true;
+  }
+
+  encode(): Uint8Array {
+    return CHANGES_CODEC.encode({ ...NO_CHANGES, rows: this.#rows, values: this.#values });
+  }
+}
+
+/** Answers the coordinator's requests for chunks. A replica has one export at a time, which lives only in its memory. */
+export class SlotExports {
+  readonly #env: Pick<Env, "latin1" | "monotonicMs">;
+  readonly #store: Store;
+  readonly #replica: Exporter;
+  #current: SlotExport | undefined;
+
+  constructor(env: Pick<Env, "latin1" | "monotonicMs">, store: Store, replica: Exporter) {
+    this.#env = env;
+    this.#store = store;
+    this.#replica = replica;
+  }
+
+  /** The state must include everything that was committed when the request arrived. */
+  next(step: TransferStep, done: (reply: Reply) => void): void {
+    const source = this.#replica.stateMachine.slotSource;
+    const order = this.#current === undefined ? 1 : compareBatchIds(step.transfer, this.#current.transfer);
+    if (order > 0 && step.chunk === 1 && source !== undefined) {
+      this.#current?.close();
+      this.#current = new SlotExport(this.#env, this.#store, this.#replica, source, step);
+    } else if (order !== 0 || this.#current === undefined) {
+      mark("move: export unknown");
+      return done(NOT_EXPORTING);
+    }
+    this.#current.usedMs = this.#env.monotonicMs();
+    this.#current.next(step, done);
+  }
+
+  tick(nowMs: number): void {
+    if (this.#current === undefined || nowMs - this.#current.usedMs < EXPORT_IDLE_MS) return;
+    this.#current.close();
+    this.#current = undefined;
+  }
+}
