@@ -5,7 +5,7 @@
  *
  * Invariants
  * - The same entries give the same rows and replies on every replica. Applying uses no clock, no randomness and no
- *   setting. A script also asks which shard a slot belongs to, which never changes.
+ *   setting. It asks the node only for the cluster's first assignment of slots, which never changes.
  * - A command is atomic. Its rows, its session, the key counts and the applied position change within one event of the
  *   node, so a flush holds all of it or nothing. At level 1 the unit is the whole entry.
  * - An entry is applied by the rules of the format level that was in force before the entry.
