@@ -97,6 +97,7 @@ class FakeNode {
       warnRateLimited: () => {},
       requestIteration: () => {},
       changeMembers: () => undefined,
+      ownerChanges: 0,
       atomicReads: { reads: 0, conflicts: 0 },
       changeSettings: () => undefined,
       finishUpgrade: () => undefined,

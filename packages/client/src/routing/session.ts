@@ -3,7 +3,10 @@ import { SESSION_WINDOW } from "../limits.ts";
 /** `SHERD.OPEN` accepts a base from 1 to this value. */
 const BASE_MAX = 2 ** 50;
 
-export const randomBase = (): number => 1 + Math.floor(Math.random() * (BASE_MAX - 1));
+/** Only a session with at least this base moves with its slots. */
+const BASE_MIN = 2 ** 32;
+
+export const randomBase = (): number => BASE_MIN + Math.floor(Math.random() * (BASE_MAX - BASE_MIN));
 
 /**
  * Allocates the sequence numbers by which a shard deduplicates this client's writes. The numbers in use form a sliding

@@ -60,6 +60,7 @@ export const MARKS = [
   "messages: part lost",
   "move: export unknown",
   "move: import rejected",
+  "move: read of keys waits for the map",
   "move: slots handed over",
   "move: transfer failed",
   "move: writers paused without a handover",

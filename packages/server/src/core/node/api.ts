@@ -28,6 +28,8 @@ export interface NodeApi {
   readonly mapIsCurrent: boolean;
   /** Returns the shard that owns the slot. */
   shardOf(slot: Slot): GroupId | undefined;
+  /** Counts the times that `shardOf` has changed. It stays 0 until slots have moved. */
+  readonly ownerChanges: number;
   leaderOf(group: GroupId): LeaderHint | undefined;
   isUp(node: NodeId): boolean;
   /** Returns true if that node's replica of the group is corrupt, and therefore votes but serves no requests. */

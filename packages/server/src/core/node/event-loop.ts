@@ -16,6 +16,7 @@ import type { MembershipController } from "./membership-controller.ts";
 import type { ReplicaHost } from "./replica-host.ts";
 import type { ReplicaReconciler } from "./replica-reconciler.ts";
 import type { ReplicaScheduler } from "./replica-scheduler.ts";
+import { type SlotFollower } from "./slot-follower.ts";
 import { QUIESCENT_TICK_INTERVAL, type TickListener, TickSchedule } from "./tick-schedule.ts";
 
 /** The interval, in ticks, at which a node tells all other nodes which groups it leads (its leader hints). */
@@ -38,6 +39,7 @@ interface EventLoopDependencies {
   readonly reconciler: ReplicaReconciler;
   readonly requests: Requests;
   readonly coordinator: Coordinator;
+  readonly slotFollower: SlotFollower;
   readonly hints: LeaderHints;
   readonly leadership: Leadership;
   readonly busy: BusyNodes;
@@ -101,6 +103,7 @@ export class EventLoop {
     log.flush();
     links.flush();
     scheduler.applyAndServe();
+    this.#deps.slotFollower.followReplicas();
     this.#deps.coordinatorSetup.check();
     this.#deps.reconciler.checkMap();
     admission.runIteration();
@@ -136,6 +139,7 @@ export class EventLoop {
     this.#deps.upgrade.tick();
     requests.tick(this.#deps.busy.graceMs);
     this.#deps.coordinator.tick();
+    this.#deps.slotFollower.tick();
     admission.foregroundLoad.tick(nowMs);
     admission.replies.tick(nowMs);
     this.#ticks.notifyListeners(nowMs);

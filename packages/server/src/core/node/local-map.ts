@@ -6,7 +6,9 @@ import {
   encodeMap,
   firstLayoutOf,
   isSuccessorOf,
+  layoutOf,
   type NodeInfo,
+  type OwnedSlots,
 } from "../replication/cluster/index.ts";
 import { encodeMapMessage, encodeMapRequest } from "../replication/messages/index.ts";
 
@@ -20,6 +22,9 @@ export class LocalMap implements CurrentMap {
   readonly #listeners: ((map: ClusterMap) => void)[] = [];
   readonly #groups: Uint32Array = new Uint32Array(SLOT_COUNT);
   readonly #firstGroups: Uint32Array = new Uint32Array(SLOT_COUNT);
+  readonly #epochs: Uint32Array = new Uint32Array(SLOT_COUNT);
+  /** Counts the changes of what `shardOf` returns. */
+  ownerChanges = 0;
   #current: ClusterMap;
   /** Addresses from handshakes. They override the map's until the meta group has recorded them. */
   readonly #handshakeInfo: Map<NodeId, NodeInfo> = new Map();
@@ -58,6 +63,21 @@ export class LocalMap implements CurrentMap {
   firstShardOf(slot: Slot): GroupId | undefined {
     const group = this.#firstGroups[hashSlotOf(slot)] as GroupId;
     return group === META_GROUP ? undefined : group;
+  }
+
+  /**
+   * Routes these slots to their group, unless an owner with a higher epoch is known. A node learns of a handover from its
+   * own replica first. Without that it would redirect clients to the former owner, whose node may redirect them back.
+   */
+  learnOwner({ from, to, group, epoch }: OwnedSlots): void {
+    let isChanged = false;
+    for (let slot = from; slot <= to; slot += 1) {
+      if ((this.#epochs[slot] as number) >= epoch) continue;
+      isChanged ||= epoch > 1;
+      this.#epochs[slot] = epoch;
+      this.#groups[slot] = group;
+    }
+    if (isChanged) this.ownerChanges += 1;
   }
 
   update(newer: ClusterMap): void {
@@ -103,10 +123,7 @@ export class LocalMap implements CurrentMap {
 
   #index(): void {
     for (const { from, to, group } of firstLayoutOf(this.#current)) this.#firstGroups.fill(group, from, to + 1);
-    this.#groups.fill(META_GROUP);
-    for (const shard of this.#current.shards) {
-      for (const range of shard.slots) this.#groups.fill(shard.group, range.from, range.to + 1);
-    }
+    for (const range of layoutOf(this.#current)) this.learnOwner(range);
   }
 }
 

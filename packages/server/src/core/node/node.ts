@@ -12,6 +12,7 @@ import type { Env } from "../env/index.ts";
 import { type AdmissionControl, type WorkMeter } from "../execution/admission/index.ts";
 import { errorReply, type Reply, SLOT_NOT_SERVED } from "../execution/commands/index.ts";
 import { NO_SCRIPT } from "../execution/scripting/index.ts";
+import { isSlotRead } from "../execution/state-machine/index.ts";
 import type { RaftCore } from "../raft/index.ts";
 import { type ClusterMap, type ClusterSettings, coordinatorOf, shardInfoOf } from "../replication/cluster/index.ts";
 import type { LeaderHint } from "../replication/leadership/index.ts";
@@ -83,6 +84,10 @@ export class Node implements NodeApi {
     return this.components.map.shardOf(slot);
   }
 
+  get ownerChanges(): number {
+    return this.components.map.ownerChanges;
+  }
+
   leaderOf(group: GroupId): LeaderHint | undefined {
     return this.components.hints.leaderOf(group);
   }
@@ -102,7 +107,8 @@ export class Node implements NodeApi {
   // --- Requests
 
   execute(request: Request): void {
-    const { map, requests } = this.components;
+    const { map, requests, slotFollower } = this.components;
+    if (isSlotRead(request.spec.opcode)) return slotFollower.readKeys(request);
     const group = map.shardOf(request.slot);
     if (group === undefined) request.complete(SLOT_NOT_SERVED);
     else requests.route(group, request, request.args);

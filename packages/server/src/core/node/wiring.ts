@@ -30,6 +30,7 @@ import { ReplicaHost } from "./replica-host.ts";
 import { ReplicaReconciler } from "./replica-reconciler.ts";
 import { ReplicaScheduler } from "./replica-scheduler.ts";
 import { createProgressCommand } from "./replication-progress.ts";
+import { SlotFollower } from "./slot-follower.ts";
 import { StatusCollector } from "./status/collector.ts";
 import { UniqueNumbers } from "./unique-numbers.ts";
 import { WriteCosts } from "./write-costs.ts";
@@ -53,6 +54,7 @@ export interface NodeComponents {
   readonly busy: BusyNodes;
   readonly requests: Requests;
   readonly coordinator: Coordinator;
+  readonly slotFollower: SlotFollower;
   readonly broadcast: Broadcast;
   readonly mapChanges: MapChanges;
   readonly host: ReplicaHost;
@@ -141,6 +143,7 @@ export function wireNode(options: NodeOptions): NodeComponents {
     leadership,
     coordinator,
     requests,
+    slotFollower: new SlotFollower({ ...base, requests }),
     broadcast,
     mapChanges,
     members,

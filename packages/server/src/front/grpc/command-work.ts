@@ -32,7 +32,7 @@ export interface Command {
   /** An additional check of the arguments, which the service requires. */
   readonly check?: ((args: readonly Uint8Array[]) => ErrorReply | undefined) | undefined;
   /** Returns the command's sequence number in the client's session with a shard. */
-  readonly originIn?: ((shard: GroupId) => CommandOrigin | ErrorReply) | undefined;
+  readonly originIn?: ((shard: GroupId, haveSlotsMoved: boolean) => CommandOrigin | ErrorReply) | undefined;
 }
 
 /** gRPC clients are never redirected, read only from leaders, and use database 0. */
@@ -87,7 +87,7 @@ export class CommandWork {
     let origin: CommandOrigin | undefined;
     if (isWrite && originIn !== undefined) {
       const shard = this.#node.shardOf(slot);
-      const found = shard === undefined ? SLOT_NOT_SERVED : originIn(shard);
+      const found = shard === undefined ? SLOT_NOT_SERVED : originIn(shard, this.#node.ownerChanges > 0);
       if ("type" in found) return found;
       origin = found;
     }

@@ -88,11 +88,13 @@ export {
   decodeKeyPageReply,
   decodeKeyPageRequest,
   decodeKeyWait,
+  decodeLastSlot,
   EXPORT_ROWS,
   encodeKeyOffer,
   encodeKeyPageReply,
   encodeKeyPageRequest,
   encodeKeyWait,
+  encodeLastSlot,
   KEY_PAGE,
   KEY_WAIT,
   type KeyOffer,
@@ -119,7 +121,7 @@ export {
 } from "./moves/format.ts";
 export type { SlotSource } from "./moves/source.ts";
 export { newShardRows } from "./new-shard.ts";
-export { isClientCommand, isFromCoordinator, isKeyRead, Opcode } from "./opcodes.ts";
+export { isClientCommand, isFromCoordinator, isKeyRead, isSlotRead, Opcode } from "./opcodes.ts";
 export { decodeReply, encodeReply } from "./reply.ts";
 export { piecesOf, ReplyAssembler } from "./reply-pieces.ts";
 export type { Restarts } from "./restarts.ts";

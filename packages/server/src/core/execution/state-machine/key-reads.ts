@@ -1,4 +1,12 @@
-import { ByteReader, ByteWriter, KEY_PAGE_KEYS_MAX, REQUEST_LIMITS, SLOT_COUNT, type Slot } from "../../base/index.ts";
+import {
+  ByteReader,
+  ByteWriter,
+  KEY_PAGE_KEYS_MAX,
+  REQUEST_LIMITS,
+  SLOT_COUNT,
+  type Slot,
+  u16At,
+} from "../../base/index.ts";
 import { RowKind } from "../../storage/store/index.ts";
 import {
   array,
@@ -27,7 +35,10 @@ function read(name: string, opcode: number): CommandSpec {
 export const KEY_PAGE: CommandSpec = read("keys.page", Opcode.keyPage);
 /** Returns the number of keys in the shard. */
 export const SHARD_KEYS: CommandSpec = read("keys.shard", Opcode.shardKeys);
-/** Returns the number of keys in the request's slot. */
+/**
+ * Returns the number of keys in the request's slot. With `encodeLastSlot` as its argument it counts on up to that slot, as
+ * far as the shard owns them, and returns the count and the next slot.
+ */
 export const SLOT_KEYS: CommandSpec = read("keys.slot", Opcode.slotKeys);
 /** Returns a random key of the shard, or nil. */
 export const RANDOM_KEY: CommandSpec = read("keys.random", Opcode.randomKey);
@@ -45,6 +56,9 @@ const KEY_READS = [EXPORT_ROWS, KEY_PAGE, SHARD_KEYS, SLOT_KEYS, RANDOM_KEY, KEY
 
 /** Finds one of the reads above by its opcode. */
 export const keyReadOf = (opcode: number): CommandSpec | undefined => KEY_READS.find((spec) => spec.opcode === opcode);
+
+export const encodeLastSlot = (slot: number): Uint8Array => Uint8Array.of(slot & 0xff, slot >>> 8);
+export const decodeLastSlot = (bytes: Uint8Array): number => u16At(bytes, 0);
 
 /** The ids of scan cursors are below this number, so that an id and a slot together fit into a double. */
 export const CURSOR_IDS_END: number = 2 ** 39;
@@ -100,6 +114,7 @@ export function decodeKeyPageRequest(args: readonly Uint8Array[]): KeyPageReques
 /** Whether the arguments are valid for the read. */
 export function keyReadFits(spec: CommandSpec, args: readonly Uint8Array[]): boolean {
   if (spec === KEY_WAIT) return keyWaitFits(args);
+  if (spec === SLOT_KEYS && args.length === 1) return args[0]?.length === 2;
   if (spec === EXPORT_ROWS)
     return args.length === 1 && tryDecode(TRANSFER_STEP_CODEC, args[0] as Uint8Array) !== undefined;
   return spec === KEY_PAGE ? decodeKeyPageRequest(args) !== undefined : args.length === 0;

@@ -103,3 +103,6 @@ export const isClientCommand = (opcode: number): boolean => opcode < FIRST_INTER
  */
 export const isFromCoordinator = (opcode: number): boolean =>
   (opcode >= Opcode.lock && opcode <= Opcode.importRowsGrowing) || opcode === Opcode.exportRows;
+
+/** Whether the opcode is a read that lists or counts the keys of slots. A shard refuses it if it does not own the first. */
+export const isSlotRead = (opcode: number): boolean => opcode >= Opcode.keyPage && opcode <= Opcode.slotKeys;

@@ -6,6 +6,7 @@ import {
   entriesReady,
   integer,
   NOT_RESIDENT,
+  needsCoordinator,
   type Reply,
   servesAllWaiters,
 } from "../../execution/commands/index.ts";
@@ -265,6 +266,8 @@ export class BlockedClients implements KeyWatch {
     // A value that is not in memory may have elements. The woken client finds out.
     if (reply === NOT_RESIDENT) return isShared ? 1 : FOR_ALL;
     if (reply.type === "integer") return Number(reply.value);
+    // The key has moved. Its clients try their commands again, and then wait at the new owner.
+    if (needsCoordinator(reply)) return FOR_ALL;
     // If the group or the stream is gone, its consumers are woken. Other clients stay blocked while the key has another
     // type.
     return mark !== undefined && isShared ? FOR_ALL : 0;

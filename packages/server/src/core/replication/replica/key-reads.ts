@@ -9,12 +9,14 @@ import {
   latin1,
   latin1Bytes,
   mark,
+  SLOT_COUNT,
   type Slot,
   SMALL_SLOT_KEYS,
 } from "../../base/index.ts";
-import { bulk, integer, NIL, type Reply } from "../../execution/commands/index.ts";
+import { array, bulk, integer, NEEDS_COORDINATOR, NIL, type Reply } from "../../execution/commands/index.ts";
 import {
   decodeKeyPageRequest,
+  decodeLastSlot,
   EXPORT_ROWS,
   encodeKeyPageReply,
   KEY_PAGE,
@@ -58,8 +60,6 @@ interface Taken {
   readonly undecided: boolean;
 }
 
-const NO_KEYS = encodeKeyPageReply({ keys: [], examined: 0, next: undefined });
-
 /** `undecided` has the meaning of `StateReader.undecided`. */
 type Done = (reply: Reply, undecided: boolean) => void;
 
@@ -90,13 +90,27 @@ export class KeyReads {
     const database = databaseOf(at);
     if (spec === KEY_PAGE) this.#page(database, hashSlotOf(at), args, now, done);
     else if (spec === RANDOM_KEY) this.#random(database, now, done);
-    else
-      done(
-        integer(
-          spec === SHARD_KEYS ? stateMachine.keyspace.database(database).keys : stateMachine.keyspace.keysInSlot(at),
-        ),
-        false,
-      );
+    else if (spec === SHARD_KEYS) done(integer(stateMachine.keyspace.database(database).keys), false);
+    else done(this.#countKeys(at, args[0]), false);
+  }
+
+  /** The last slot up to `toSlot` to which the shard owns all slots from `slot` on. Undefined if it does not own `slot`. */
+  #ownedUpTo(slot: Slot, toSlot: number): Slot | undefined {
+    const ownership = this.#replica.stateMachine.slotSource?.ownership;
+    let end = ownership?.hasMoved === true ? hashSlotOf(slot) : toSlot + 1;
+    while (end <= toSlot && ownership?.excludes(end as Slot) === false) end += 1;
+    return end > hashSlotOf(slot) ? ((end - 1) as Slot) : undefined;
+  }
+
+  #countKeys(at: Slot, lastSlot: Uint8Array | undefined): Reply {
+    const from = hashSlotOf(at);
+    const to = this.#ownedUpTo(at, lastSlot === undefined ? from : Math.min(SLOT_COUNT - 1, decodeLastSlot(lastSlot)));
+    if (to === undefined) return NEEDS_COORDINATOR;
+    let count = 0;
+    for (let slot: number = from; slot <= to; slot += 1) {
+      count += this.#replica.stateMachine.keyspace.keysInSlot(inDatabase(databaseOf(at), slot as Slot));
+    }
+    return lastSlot === undefined ? integer(count) : array([integer(count), integer(to + 1)]);
   }
 
   /** Returns undefined if the database has no keys. */
@@ -110,17 +124,30 @@ export class KeyReads {
     assert(request !== undefined, "the arguments of a read were checked when it was admitted");
     const after = this.#placeOf(slot, request.place);
     const keyspace = this.#keysOf(database);
-    if (keyspace === undefined) return done(NO_KEYS, false);
+    const toSlot = this.#ownedUpTo(slot, request.toSlot);
+    if (toSlot === undefined) return done(NEEDS_COORDINATOR, false);
+    // The rest of the range has moved, so the scan continues at its new owner.
+    const rest = toSlot < request.toSlot ? { slot: (toSlot + 1) as Slot, place: 0 } : undefined;
+    if (keyspace === undefined) return done(encodeKeyPageReply({ keys: [], examined: 0, next: rest }), false);
+    const slotsVersion = this.#slotsVersion;
     // A small slot is returned whole, so the page must have room for all its keys.
     const keysMax = this.#isSmall(database, slot) ? Math.max(request.keysMax, SMALL_SLOT_KEYS) : request.keysMax;
-    const range = { after, toSlot: request.toSlot, keysMax, withExpiries: this.#hasExpiries(database) };
+    const range = { after, toSlot, keysMax, withExpiries: this.#hasExpiries(database) };
     this.#node.store.keys(keyspace, range, (page) => {
-      // A snapshot was installed before the page was read.
-      if (page === undefined) return this.#page(database, slot, args, now, done);
+      // A snapshot was installed before the page was read, or slots have moved, whose rows may be gone.
+      if (page === undefined || slotsVersion !== this.#slotsVersion) return this.#page(database, slot, args, now, done);
       const { keys, examined, next, undecided } = this.#take(database, page, after, request, now);
       const place = next?.key === undefined ? 0 : this.#places.add(next, request.place);
-      done(encodeKeyPageReply({ keys, examined, next: next && { slot: next.slot, place } }), undecided);
+      done(
+        encodeKeyPageReply({ keys, examined, next: next === undefined ? rest : { slot: next.slot, place } }),
+        undecided,
+      );
     });
+  }
+
+  get #slotsVersion(): number {
+    const ownership = this.#replica.stateMachine.slotSource?.ownership;
+    return ownership?.hasMoved === true ? ownership.report.version : 0;
   }
 
   /** An unknown cursor restarts its slot. Keys may then be returned twice, but none is skipped. */

@@ -22,11 +22,14 @@ export class RequestSender {
   readonly #refused: RefusedRequests;
   /** The chain of the next write. A new one is drawn for the first write, and for the first after a refusal. */
   #chain: number = NO_CHAIN;
+  /** The value of `NodeApi.ownerChanges` by which the requests in flight were routed. */
+  #ownerChanges: number;
 
   constructor(client: Client & ScheduledWork, shared: SharedState) {
     this.#client = client;
     this.#shared = shared;
     this.#node = shared.node;
+    this.#ownerChanges = shared.node.ownerChanges;
     this.#dispatcher = shared.dispatcher;
     this.#order = client.order;
     this.#refused = new RefusedRequests(client.replies, client.order);
@@ -40,6 +43,8 @@ export class RequestSender {
   /** Sends the request and queues its reply. Returns false, and does neither, if the request must wait. */
   start(request: InFlightRequest): boolean {
     const client = this.#client;
+    const { ownerChanges } = this.#node;
+    if (ownerChanges !== this.#ownerChanges && !this.#followMove(request)) return false;
     const isOrdered = client.orderedPipelines ?? clusterSettingsOf(this.#node.map).orderedPipelines;
     if (this.#shared.pause.holds(request.write) || !this.#order.mayStart(request, isOrdered)) return false;
     if (request.write && !this.#dispatcher.admitWrite(request, client)) return false;
@@ -47,6 +52,9 @@ export class RequestSender {
     if (request.script !== NO_SCRIPT && request.origin === undefined) {
       request.isExclusive = this.#dispatcher.mayLeaveShard(request.script);
     }
+    // This request may have been routed before the move, so that its keys are now in several shards.
+    request.isExclusive ||= ownerChanges !== this.#ownerChanges;
+    this.#ownerChanges = ownerChanges;
     // The coordinator could not take over an operation without a handler, such as opening a session.
     if (request.write && request.group !== COORDINATOR && request.spec.run !== undefined) {
       if (this.#chain === NO_CHAIN) this.#chain = this.#dispatcher.nextChain();
@@ -60,6 +68,13 @@ export class RequestSender {
       client.replies.holdMessagesAfter(request);
     }
     this.#send(request);
+    return true;
+  }
+
+  /** A request for a slot's new owner must not overtake one that the former owner has yet to refuse. */
+  #followMove(request: InFlightRequest): boolean {
+    if (!this.#order.isIdle) return false;
+    if (request.group !== COORDINATOR) request.group = this.#node.shardOf(request.slot) ?? request.group;
     return true;
   }
 

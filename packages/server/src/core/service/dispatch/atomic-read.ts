@@ -5,6 +5,7 @@ import {
   decodeObservation,
   integer,
   NIL,
+  needsCoordinator,
   type Observation,
   observing,
   type Reply,
@@ -39,13 +40,16 @@ export function readAtomically(
   complete: (reply: Reply) => void,
 ): void {
   const { parts } = read;
+  const { ownerChanges } = node;
   const memory = new CollectedReply(node.admission.replies);
   const hasValues = read.spec.name === "mget";
   const observe = (spec: CommandSpec, then: (observations: ReadonlyMap<GroupId, Observation>) => void): void =>
     sendParts(spec, parts, client, node, memory, (result) => {
-      if (!("type" in result)) return then(decodeAll(result));
+      // Observations of two shards cannot be compared, so a read whose keys have moved goes to the coordinator.
+      if (!("type" in result) && node.ownerChanges === ownerChanges) return then(decodeAll(result));
       memory.end();
-      complete(result);
+      if ("type" in result && !needsCoordinator(result)) complete(result);
+      else coordinate(read, client, node, complete);
     });
   const attempt = (number: number): void =>
     observe(hasValues ? observing.values : observing.exists, (first) =>

@@ -44,6 +44,8 @@ class BlockedClient implements Poller {
   #blocking: BlockingRequest;
   /** Undefined until the command has found nothing. */
   #polls: ShardPolls | undefined;
+  /** The value of `NodeApi.ownerChanges` when the polls were divided among the shards. */
+  #ownerChanges: number;
   #isOver = false;
   /** A command that may remove an element is in flight, so a timeout must wait for its reply. */
   #isInFlight = false;
@@ -59,6 +61,7 @@ class BlockedClient implements Poller {
     this.#args = args;
     this.#blocking = blocking;
     this.sinceMs = all.node.nowMs;
+    this.#ownerChanges = all.node.ownerChanges;
   }
 
   begin(): void {
@@ -97,10 +100,17 @@ class BlockedClient implements Poller {
       else if (this.#unblocked !== undefined) this.#finish(this.#unblocked);
       else if (this.#hasTimedOut) this.#finish(NIL_ARRAY);
       else {
+        if (this.#ownerChanges !== this.#all.node.ownerChanges) this.#dropPolls();
         this.#polls ??= new ShardPolls(this.#all.node, () => this.#all.nextPollId(), this, this.#blocking);
         this.#polls.renew();
       }
     });
+  }
+
+  #dropPolls(): void {
+    this.#polls?.cancel();
+    this.#polls = undefined;
+    this.#ownerChanges = this.#all.node.ownerChanges;
   }
 
   #recordWrite(args: readonly Uint8Array[], isCoordinated: boolean): void {

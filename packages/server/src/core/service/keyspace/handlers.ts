@@ -10,7 +10,7 @@ import {
   type Reply,
   SLOT_NOT_SERVED,
 } from "../../execution/commands/index.ts";
-import { RANDOM_KEY, SHARD_KEYS, SLOT_KEYS } from "../../execution/state-machine/index.ts";
+import { encodeLastSlot, RANDOM_KEY, SHARD_KEYS, SLOT_KEYS } from "../../execution/state-machine/index.ts";
 import type { NodeApi } from "../../node/index.ts";
 import { blockingHandlers } from "./blocking.ts";
 import { flush, swap } from "./flush-and-swap.ts";
@@ -47,12 +47,36 @@ function countAll(
 
 const countOf = (reply: Reply): number => (reply.type === "integer" ? Number(reply.value) : 0);
 
-const size = (client: KeyspaceClient, node: NodeApi): AsyncReply =>
-  countAll(client, node, (later, counts) => {
-    let sum = 0;
-    for (const count of counts.values()) sum += countOf(count);
-    later.complete(integer(sum));
+/** Counts by ranges of slots, so that slots that move meanwhile count once. */
+function countByRanges(client: KeyspaceClient, node: NodeApi): AsyncReply {
+  const later = new AsyncReply();
+  let [sum, open] = [0, 0];
+  const count = (from: number, to: number): void =>
+    sendToShard(client, node, SLOT_KEYS, from as Slot, [encodeLastSlot(to)], (reply) => {
+      if (later.reply !== undefined) return;
+      if (reply.type !== "array") return later.complete(reply);
+      const [keys, next] = reply.items.map(countOf) as [number, number];
+      sum += keys;
+      if (next <= to) return count(next, to);
+      open -= 1;
+      if (open === 0) later.complete(integer(sum));
+    });
+  slotsToRead(client, node, (ranges) => {
+    if ("type" in ranges || ranges.length === 0) return later.complete("type" in ranges ? ranges : integer(0));
+    open = ranges.length;
+    for (const { from, to } of ranges) count(from, to);
   });
+  return later;
+}
+
+const size = (client: KeyspaceClient, node: NodeApi): AsyncReply =>
+  node.map.reshard !== undefined || node.map.layout !== undefined
+    ? countByRanges(client, node)
+    : countAll(client, node, (later, counts) => {
+        let sum = 0;
+        for (const count of counts.values()) sum += countOf(count);
+        later.complete(integer(sum));
+      });
 
 type RandomBytes = (count: number) => Uint8Array;
 

@@ -13,7 +13,8 @@ const SHARD_BYTES = 12;
 const BASE_END: number = 2 ** 47;
 export const NUMBER_MAX: number = Number.MAX_SAFE_INTEGER - BASE_END;
 
-export const drawBase = (): number => randomInt(1, BASE_END);
+/** Only a session with a base of at least 2^32 moves with its slots. */
+export const drawBase = (): number => randomInt(2 ** 32, BASE_END);
 
 export function encodeToken(base: number, sessions: ReadonlyMap<GroupId, number>): Uint8Array {
   const token = Buffer.alloc(HEAD_BYTES + sessions.size * SHARD_BYTES);

@@ -29,12 +29,13 @@ const NO_SHARD = err("the cluster has no shards yet; try again");
 /** Returns a function that gives the write's session and sequence number on a shard, or undefined without `once`. */
 export function originOf(once: Once | null): Command["originIn"] {
   if (once === null) return undefined;
-  return (shard): CommandOrigin | ErrorReply => {
+  return (shard, haveSlotsMoved): CommandOrigin | ErrorReply => {
     const token = Token.read(once.session);
     if (token === undefined) return NO_SESSION;
     const [number, below] = [Number(once.number), Number(once.done_below)];
     if (below < 1 || below > number || number > NUMBER_MAX || number - below >= CLIENT_SESSION_WINDOW) return NO_NUMBER;
-    const session = token.in(shard);
+    // A shard that has got slots since finds the session by its base, whatever the id.
+    const session = token.in(shard) ?? (haveSlotsMoved ? [...token.sessions()][0]?.[1] : undefined);
     if (session === undefined) {
       const text = `shard ${shard} could not be reached when the session was opened; nothing was done, open a new session`;
       return errorReply(SESSION_ERROR.unknown, text);

@@ -21,6 +21,10 @@ export class ShardOrder {
   #exclusiveGroup: GroupId = COORDINATOR;
   readonly #readWindow: ReadWindow = new ReadWindow();
 
+  get isIdle(): boolean {
+    return this.#total === 0;
+  }
+
   /** With `isOrdered`, every request waits for those in flight to other shards. */
   mayStart({ group, write }: InFlightRequest, isOrdered: boolean): boolean {
     const reads = this.#reads[group] ?? 0;

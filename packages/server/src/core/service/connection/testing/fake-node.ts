@@ -338,6 +338,7 @@ export class FakeNode implements NodeApi {
     throw new Error("a fake node has no membership to change");
   }
 
+  ownerChanges = 0;
   readonly atomicReads: NodeApi["atomicReads"] = { reads: 0, conflicts: 0 };
 
   changeSettings(settings: NonNullable<ClusterMap["settings"]>, complete: (reply: Reply) => void): void {

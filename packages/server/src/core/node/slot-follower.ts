@@ -1,0 +1,62 @@
+import { type GroupId, mark, REQUEST_MS_MAX } from "../base/index.ts";
+import type { Env } from "../env/index.ts";
+import { errorReply, needsCoordinator, type Reply, SLOT_NOT_SERVED } from "../execution/commands/index.ts";
+import type { SlotReport } from "../execution/state-machine/index.ts";
+import type { Replica, Request } from "../replication/replica/index.ts";
+import type { Requests } from "../replication/routing/index.ts";
+import type { LocalMap } from "./local-map.ts";
+
+const OWNER_UNKNOWN = errorReply(
+  "CLUSTERDOWN",
+  "Slots have moved, and this node has not learned their new shard in time",
+);
+
+interface FollowerDependencies {
+  readonly env: Pick<Env, "monotonicMs">;
+  readonly map: LocalMap;
+  readonly replicas: ReadonlyMap<GroupId, Replica>;
+  readonly requests: Pick<Requests, "route">;
+}
+
+/** Keeps a node's routing right between a handover of slots and the arrival of the map that records it. */
+export class SlotFollower {
+  readonly #deps: FollowerDependencies;
+  readonly #seen: WeakSet<SlotReport> = new WeakSet();
+  /** Each of these reads belongs to a command that waits for it, so their number is limited by that of the clients. */
+  #refused: { readonly request: Request; readonly untilMs: number }[] = [];
+
+  constructor(deps: FollowerDependencies) {
+    this.#deps = deps;
+  }
+
+  /** Learns of the slots that this node's replicas have acquired. Call this after entries have been applied. */
+  followReplicas(): void {
+    const { map, replicas } = this.#deps;
+    if (map.current.reshard === undefined) return;
+    for (const { group, stateMachine } of replicas.values()) {
+      const ownership = stateMachine.slotSource?.ownership;
+      if (ownership?.hasMoved !== true || this.#seen.has(ownership.report)) continue;
+      this.#seen.add(ownership.report);
+      for (const range of ownership.report.owned) map.learnOwner({ ...range, group });
+    }
+  }
+
+  /** Sends a read that lists or counts the keys of slots. The coordinator cannot run it, so after a refusal it waits for a tick. */
+  readKeys(request: Request, untilMs: number = this.#deps.env.monotonicMs() + REQUEST_MS_MAX): void {
+    const { env, map, requests } = this.#deps;
+    const complete = (reply: Reply): void => {
+      if (!needsCoordinator(reply)) return request.complete(reply);
+      mark("move: read of keys waits for the map");
+      if (env.monotonicMs() < untilMs) this.#refused.push({ request, untilMs });
+      else request.complete(OWNER_UNKNOWN);
+    };
+    const group = map.shardOf(request.slot);
+    if (group === undefined) request.complete(SLOT_NOT_SERVED);
+    else requests.route(group, { ...request, complete }, request.args);
+  }
+
+  tick(): void {
+    if (this.#refused.length === 0) return;
+    for (const { request, untilMs } of this.#refused.splice(0)) this.readKeys(request, untilMs);
+  }
+}
