@@ -99,6 +99,8 @@ class FakeNode {
       changeMembers: () => undefined,
       atomicReads: { reads: 0, conflicts: 0 },
       changeSettings: () => undefined,
+      reshard: () => undefined,
+      cancelReshard: () => undefined,
       finishUpgrade: () => undefined,
       onIterationEnd: (listener) => void this.#listeners.push(listener),
     };

@@ -5,7 +5,7 @@ import type { ClusterMap, ClusterSettings } from "../replication/cluster/index.t
 import type { LeaderHint } from "../replication/leadership/index.ts";
 import type { Published } from "../replication/messages/index.ts";
 import type { Request } from "../replication/replica/index.ts";
-import type { ChangeMembers } from "./member-changes.ts";
+import type { ChangeMembers, ReshardCompletion, ReshardRequest } from "./member-changes.ts";
 import type { ReplicationProgress } from "./replication-progress.ts";
 import type { LatencySource } from "./status/collector.ts";
 import type { AtomicReadCounts, StatusModel } from "./status/model.ts";
@@ -84,6 +84,13 @@ export interface NodeApi {
   changeMembers(make: ChangeMembers, complete: (reply: Reply) => void): void;
   /** Changes settings of the cluster. Replies OK once this node's map has them; other nodes follow shortly. */
   changeSettings(settings: Partial<ClusterSettings>, complete: (reply: Reply) => void): void;
+  /**
+   * Orders slots to be moved, and adds the shards for them, in one change of the map. Replies OK once this node's map has
+   * the order. The slots then move in the background, until `map.reshard` is undefined again.
+   */
+  reshard(request: ReshardRequest, complete: ReshardCompletion): void;
+  /** Withdraws the order. The slots that have moved stay where they are. */
+  cancelReshard(complete: (reply: Reply) => void): void;
   /**
    * Records the operator's promise that no node will be downgraded (see `Upgrade`). `without` names nodes that will
    * never return. Returns the reason if the upgrade cannot be finished. Otherwise it finishes in the background.

@@ -22,13 +22,13 @@ import type { LeaderHints } from "../replication/leadership/index.ts";
 import type { Request } from "../replication/replica/index.ts";
 import type { Requests } from "../replication/routing/index.ts";
 import type { LocalMap } from "./local-map.ts";
-import { type ChangeMembers, MemberChanges } from "./member-changes.ts";
+import { type ChangeMembers, MemberChanges, type ReshardCompletion, type ReshardRequest } from "./member-changes.ts";
 import { type ChangeUsers, UserChanges } from "./user-changes.ts";
 
 interface MapChangesDependencies {
   readonly env: Pick<Env, "monotonicMs" | "random32">;
   readonly map: LocalMap;
-  readonly hints: Pick<LeaderHints, "reachableLeader">;
+  readonly hints: Pick<LeaderHints, "reachableLeader" | "isUp">;
   readonly requests: Pick<Requests, "route">;
 }
 
@@ -64,6 +64,14 @@ export class MapChanges {
 
   changeSettings(settings: Partial<ClusterSettings>, complete: (reply: Reply) => void): void {
     this.#memberChanges.changeSettings(settings, complete);
+  }
+
+  reshard(request: ReshardRequest, complete: ReshardCompletion): void {
+    this.#memberChanges.reshard(request, (node) => node === this.#self.id || this.#deps.hints.isUp(node), complete);
+  }
+
+  cancelReshard(complete: (reply: Reply) => void): void {
+    this.#memberChanges.cancelReshard(complete);
   }
 
   /**

@@ -1,4 +1,4 @@
-import { REQUEST_MS_MAX, SherdError } from "../base/index.ts";
+import { type NodeId, REQUEST_MS_MAX, SherdError } from "../base/index.ts";
 import type { Env } from "../env/index.ts";
 import { type ErrorReply, err, errorReply, OK, type Reply } from "../execution/commands/index.ts";
 import {
@@ -11,6 +11,9 @@ import {
   type MapEdit,
   type MembersChange,
   MembershipDraft,
+  planReshard,
+  type ReshardOrder,
+  type SlotMove,
 } from "../replication/cluster/index.ts";
 
 /** The maximum number of changes that can be pending on one node. */
@@ -21,6 +24,17 @@ const MEMBER_CHANGES_WAITING_MAX = 64;
  * conflict with a concurrent change, so it must not fail if its change has already been made.
  */
 export type ChangeMembers = (draft: MembershipDraft) => string | undefined;
+
+export interface ReshardRequest {
+  readonly order: ReshardOrder;
+  /** The rate limit. An order that is repeated without one keeps its limit. */
+  readonly bytesPerSecond?: number | undefined;
+  /** Only plan the moves. */
+  readonly isDryRun?: boolean;
+}
+
+/** If the reply is OK, `moves` has the ranges that are still to move. */
+export type ReshardCompletion = (reply: Reply, moves: readonly SlotMove[]) => void;
 
 /** The connection to the meta group. */
 export interface MembersProposer {
@@ -55,9 +69,12 @@ const UNKNOWN: ErrorReply = errorReply(
 const NOT_UPGRADED: ErrorReply = err(
   new SherdError("SHERD_LEVEL_NOT_YET", "The settings of the cluster need format level 3.").message,
 );
+const CANNOT_MOVE: ErrorReply = err(
+  new SherdError("SHERD_LEVEL_NOT_YET", "Moving slots needs format level 3.").message,
+);
 
 /**
- * Runs the changes of membership and settings that operators request on this node, with optimistic concurrency control.
+ * Runs the changes of membership, settings and shards that operators request on this node, with optimistic concurrency control.
  * A change is computed from a map that is at least as new as the request, because an older map could wrongly show it as
  * unnecessary or impossible. The change takes effect only if what it is based on is still the same; otherwise it is
  * computed again.
@@ -95,6 +112,26 @@ export class MemberChanges {
       if (coordinatorOf(map) === undefined) return NOT_UPGRADED;
       return (done) => this.#proposer.proposeEdit({ expected: map.version, settings }, done);
     };
+    this.#begin(plan, true, complete);
+  }
+
+  /** Completes with OK once this node's map has the order, or with an error, within REQUEST_MS_MAX. */
+  reshard(request: ReshardRequest, isUp: (node: NodeId) => boolean, complete: ReshardCompletion): void {
+    let moves: readonly SlotMove[] = [];
+    const plan: Plan = (map) => {
+      if (coordinatorOf(map) === undefined) return CANNOT_MOVE;
+      const proposal = planReshard(map, request.order, isUp, request.bytesPerSecond);
+      if (typeof proposal === "string") return err(proposal);
+      const { edit } = proposal;
+      moves = proposal.moves;
+      return edit === undefined || request.isDryRun === true ? OK : (done) => this.#proposer.proposeEdit(edit, done);
+    };
+    this.#begin(plan, true, (reply) => complete(reply, moves));
+  }
+
+  cancelReshard(complete: (reply: Reply) => void): void {
+    const plan: Plan = ({ reshard, version }) =>
+      reshard === undefined ? OK : (done) => this.#proposer.proposeEdit({ expected: version, reshard: null }, done);
     this.#begin(plan, true, complete);
   }
 

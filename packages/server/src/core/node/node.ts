@@ -19,7 +19,7 @@ import type { Published } from "../replication/messages/index.ts";
 import type { Replica, Request } from "../replication/replica/index.ts";
 import type { Log } from "../storage/wal/index.ts";
 import type { NodeApi } from "./api.ts";
-import type { ChangeMembers } from "./member-changes.ts";
+import type { ChangeMembers, ReshardCompletion, ReshardRequest } from "./member-changes.ts";
 import type { NodeOptions } from "./options.ts";
 import { decodeProgress, type ReplicationProgress } from "./replication-progress.ts";
 import type { LatencySource } from "./status/collector.ts";
@@ -154,6 +154,14 @@ export class Node implements NodeApi {
 
   changeSettings(settings: Partial<ClusterSettings>, complete: (reply: Reply) => void): void {
     this.components.mapChanges.changeSettings(settings, complete);
+  }
+
+  reshard(request: ReshardRequest, complete: ReshardCompletion): void {
+    this.components.mapChanges.reshard(request, complete);
+  }
+
+  cancelReshard(complete: (reply: Reply) => void): void {
+    this.components.mapChanges.cancelReshard(complete);
   }
 
   finishUpgrade(without: readonly string[]): string | undefined {

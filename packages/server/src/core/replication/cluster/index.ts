@@ -1,6 +1,6 @@
 /**
  * cluster: the cluster map, the state machine of the meta group that stores it, the controller that plans membership
- * changes, and the format levels of data directories.
+ * changes, the planner of slot moves, and the format levels of data directories.
  *
  * Invariants
  * - A map is immutable. Every change is an entry of the meta group and produces a map with a higher version.
@@ -63,7 +63,9 @@ export {
   replaceNode,
   undrainNode,
 } from "./operators.ts";
+export { movesTo, planReshard, RESHARD_BYTES_PER_SECOND, type ReshardOrder, type SlotMove } from "./reshard.ts";
 export { SavedMap } from "./saved-map.ts";
 export { type ClusterSettings, clusterSettingsOf, NEW_CLUSTER_SETTINGS } from "./settings.ts";
+export { slotCountOf } from "./slot-balance.ts";
 export * from "./types.ts";
 export { decodeUsersChange, encodeUsersChange, isUserList, type UsersChange, usersProblem } from "./users.ts";

@@ -1,11 +1,11 @@
-import { type GroupId, groupId, LEVEL_3, type NodeId, replicaId, utf8Bytes } from "../../base/index.ts";
+import { groupId, LEVEL_3, type NodeId, replicaId, utf8Bytes } from "../../base/index.ts";
 import { type CommandSpec, defineInternalCommand, NO_KEYS } from "../../execution/commands/index.ts";
 import { Opcode } from "../../execution/state-machine/index.ts";
 import { fromJson } from "./json.ts";
 import { areAssignments, withMovedSlots } from "./layout.ts";
-import { membershipOf, placementsOf, shardInfoOf } from "./membership.ts";
+import { allShardsOf, lastGroupOf, membershipOf, placementsOf } from "./membership.ts";
 import { areSettings, type ClusterSettings } from "./settings.ts";
-import { type ClusterMap, type OwnedSlots, type ReshardPlan, type ShardInfo } from "./types.ts";
+import { type ClusterMap, type OwnedSlots, type ReshardPlan, type ShardInfo, type SlotAssignment } from "./types.ts";
 
 /** The log operation of the meta group whose argument is a `MapEdit`. */
 export const EDIT_MAP: CommandSpec = defineInternalCommand({
@@ -27,6 +27,8 @@ export interface MapEdit {
   readonly reshard?: ReshardPlan | null;
   /** Adds a shard without slots, which gets the next group id and new replica ids. */
   readonly newShard?: NewShard;
+  /** The same for several shards, none of which is the coordinator. `reshard` may already name them. */
+  readonly newShards?: readonly NewShard["nodes"][];
   /** Replaces the values of these settings, and keeps the others. */
   readonly settings?: Partial<ClusterSettings>;
 }
@@ -38,10 +40,14 @@ export interface NewShard {
 }
 
 /**
- * Chooses the nodes for a new shard: reachable nodes before others, and then those with the fewest replicas. The one
- * that is the preferred leader of the fewest groups comes first. Returns undefined if the shard would have no quorum.
+ * Chooses the nodes for new shards: reachable nodes before others, and then those with the fewest replicas. The one
+ * that is the preferred leader of the fewest groups comes first. Returns undefined if a shard would have no quorum.
  */
-export function placeNewShard(map: ClusterMap, isUp: (node: NodeId) => boolean): NodeId[] | undefined {
+export function placeNewShards(
+  map: ClusterMap,
+  count: number,
+  isUp: (node: NodeId) => boolean,
+): NodeId[][] | undefined {
   const { copies, leaving } = membershipOf(map);
   const placements = placementsOf(map);
   const loads = [...map.nodes.keys()]
@@ -52,44 +58,66 @@ export function placeNewShard(map: ClusterMap, isUp: (node: NodeId) => boolean):
       replicas: placements.filter(({ replicas }) => replicas.some((one) => one.node === node)).length,
       leads: placements.filter(({ replicas }) => replicas[0]?.node === node).length,
     }));
-  const chosen = loads.sort((a, b) => a.down - b.down || a.replicas - b.replicas || a.leads - b.leads).slice(0, copies);
-  if (chosen.filter(({ down }) => down === 0).length * 2 <= chosen.length) return undefined;
-  return chosen.sort((a, b) => a.down - b.down || a.leads - b.leads).map(({ node }) => node);
+  const shards: NodeId[][] = [];
+  while (shards.length < count) {
+    loads.sort((a, b) => a.down - b.down || a.replicas - b.replicas || a.leads - b.leads);
+    const chosen = loads.slice(0, copies).sort((a, b) => a.down - b.down || a.leads - b.leads);
+    if (chosen.filter(({ down }) => down === 0).length * 2 <= chosen.length) return undefined;
+    for (const load of chosen) load.replicas += 1;
+    (chosen[0] as (typeof loads)[number]).leads += 1;
+    shards.push(chosen.map(({ node }) => node));
+  }
+  return shards;
 }
+
+export const placeNewShard = (map: ClusterMap, isUp: (node: NodeId) => boolean): NodeId[] | undefined =>
+  placeNewShards(map, 1, isUp)?.[0];
 
 /** Returns the edited map, or the same map if the edit was based on another version or does not fit this one. */
 export function editMap(map: ClusterMap, edit: MapEdit, version: number): ClusterMap {
-  const { expected, newShard, settings, moved, reshard } = edit;
-  const mayOwnSlots = ({ group }: { readonly group: GroupId }): boolean =>
-    group !== map.coordinator && shardInfoOf(map, group) !== undefined;
-  if (moved?.every(mayOwnSlots) === false || reshard?.target.every(mayOwnSlots) === false) return map;
+  const { expected, newShard, newShards = [], settings, moved, reshard } = edit;
   if (moved !== undefined) {
-    const changed = withMovedSlots(map, moved);
+    const changed = mayOwnSlots(map, moved) ? withMovedSlots(map, moved) : map;
     return changed === map ? map : { ...changed, version };
   }
   if (expected !== map.version) return map;
-  if (newShard?.nodes.some((node) => !map.nodes.has(node))) return map;
+  const added = [
+    ...(newShard === undefined ? [] : [newShard]),
+    ...newShards.map((nodes) => ({ nodes, isCoordinator: false })),
+  ];
+  if (added.some(({ nodes }) => nodes.some((node) => !map.nodes.has(node)))) return map;
   if (newShard?.isCoordinator === true && map.coordinator !== undefined) return map;
+  const grown = withShards(map, added, version);
+  if (!mayOwnSlots(grown, reshard?.target ?? [])) return map;
   return {
-    ...(newShard === undefined ? map : withShard(map, newShard, version)),
+    ...grown,
     version,
     ...(reshard !== undefined && { reshard: reshard ?? undefined }),
     ...(settings !== undefined && { settings: { ...map.settings, ...settings } }),
   };
 }
 
-function withShard(map: ClusterMap, { nodes, isCoordinator }: NewShard, version: number): ClusterMap {
-  const { nextReplica } = membershipOf(map);
-  const group: GroupId = groupId(Math.max(...placementsOf(map).map((placement) => placement.group)) + 1);
-  const replicas = nodes.map((node, at) => ({ replica: replicaId(nextReplica + at), node }));
-  const creation = { version, voters: replicas.map(({ replica }) => replica), level: LEVEL_3 };
-  const shard: ShardInfo = { group, slots: [], replicas, epoch: 1, creation };
+function mayOwnSlots(map: ClusterMap, ranges: readonly SlotAssignment[]): boolean {
+  const groups = new Set(allShardsOf(map).map(({ group }) => group));
+  return ranges.every(({ group }) => group !== map.coordinator && groups.has(group));
+}
+
+function withShards(map: ClusterMap, added: readonly NewShard[], version: number): ClusterMap {
+  if (added.length === 0) return map;
+  let { nextReplica } = membershipOf(map);
+  const firstGroup = lastGroupOf(map) + 1;
+  const shards = added.map(({ nodes }, at): ShardInfo => {
+    const replicas = nodes.map((node, rank) => ({ replica: replicaId(nextReplica + rank), node }));
+    nextReplica += nodes.length;
+    const creation = { version, voters: replicas.map(({ replica }) => replica), level: LEVEL_3 };
+    return { group: groupId(firstGroup + at), slots: [], replicas, epoch: 1, creation };
+  });
   return {
     ...map,
-    slotlessShards: [...(map.slotlessShards ?? []), shard],
-    coordinator: isCoordinator ? group : map.coordinator,
-    // The new version rejects membership changes that were planned without this shard and would reuse its replica ids.
-    membership: map.membership && { ...map.membership, version, nextReplica: nextReplica + nodes.length },
+    slotlessShards: [...(map.slotlessShards ?? []), ...shards],
+    coordinator: shards.find((_shard, at) => added[at]?.isCoordinator)?.group ?? map.coordinator,
+    // The new version rejects membership changes that were planned without these shards and would reuse their replica ids.
+    membership: map.membership && { ...map.membership, version, nextReplica },
   };
 }
 
@@ -102,13 +130,22 @@ export const encodeMapEdit = (edit: MapEdit): Uint8Array => utf8Bytes(JSON.strin
 export function decodeMapEdit(bytes: Uint8Array): MapEdit | undefined {
   const plain = fromJson(bytes);
   if (typeof plain !== "object" || plain === null) return undefined;
-  const { expected, newShard, settings, moved, reshard } = plain as Partial<Record<keyof MapEdit, unknown>>;
+  const {
+    expected,
+    newShard,
+    newShards = [],
+    settings,
+    moved,
+    reshard,
+  } = plain as Partial<Record<keyof MapEdit, unknown>>;
   if (moved !== undefined) {
     const areValid = areAssignments(moved) && (moved as OwnedSlots[]).every(({ epoch }) => Number.isSafeInteger(epoch));
     return areValid ? { moved: moved as OwnedSlots[] } : undefined;
   }
   if (reshard !== undefined && reshard !== null && !isReshardPlan(reshard)) return undefined;
   if (!Number.isSafeInteger(expected) || (newShard !== undefined && !isNewShard(newShard))) return undefined;
+  if (!Array.isArray(newShards) || !newShards.every((nodes) => isNewShard({ nodes, isCoordinator: false })))
+    return undefined;
   return settings === undefined || areSettings(settings) ? (plain as MapEdit) : undefined;
 }
 

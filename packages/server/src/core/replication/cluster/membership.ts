@@ -86,6 +86,9 @@ export function placementsOf(map: ClusterMap): Placement[] {
   return [{ group: META_GROUP, replicas: map.metaReplicas }, ...allShardsOf(map)];
 }
 
+/** The highest group id that has been assigned. */
+export const lastGroupOf = (map: ClusterMap): number => Math.max(...placementsOf(map).map(({ group }) => group));
+
 /** The nodes that host a replica or are assigned one. No quorum depends on any other node. */
 export const hostsOf = (map: ClusterMap): ReadonlySet<NodeId> =>
   new Set(placementsOf(map).flatMap(({ replicas }) => replicas.map(({ node }) => node)));

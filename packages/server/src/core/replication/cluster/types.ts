@@ -59,6 +59,8 @@ export interface ReshardPlan {
   readonly target: readonly SlotAssignment[];
   /** The limit for the rows that are copied. */
   readonly bytesPerSecond: number;
+  /** The number of slots that had to move when the order was given. It serves only to show progress. */
+  readonly slots?: number | undefined;
 }
 
 export interface ShardInfo {

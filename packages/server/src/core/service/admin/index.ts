@@ -18,6 +18,7 @@ import { infoHandlers } from "./info.ts";
 import { latencyHandlers } from "./latency.ts";
 import { memoryHandlers } from "./memory.ts";
 import { operationsHandlers } from "./operations.ts";
+import { reshardHandlers } from "./reshard.ts";
 import { scriptingHandlers } from "./scripting.ts";
 import { slowlogHandlers } from "./slowlog.ts";
 import type { AdminSources, Caller } from "./sources.ts";
@@ -35,6 +36,7 @@ export const adminHandlers = (sources: AdminSources): NodeHandlers<Caller> => ({
   ...latencyHandlers(sources),
   ...memoryHandlers(sources),
   ...operationsHandlers(sources),
+  ...reshardHandlers(sources.node),
   ...scriptingHandlers,
   ...slowlogHandlers(sources),
 });

@@ -340,6 +340,14 @@ export class FakeNode implements NodeApi {
 
   readonly atomicReads: NodeApi["atomicReads"] = { reads: 0, conflicts: 0 };
 
+  reshard(): void {
+    throw new Error("The fake node does not move slots.");
+  }
+
+  cancelReshard(complete: (reply: Reply) => void): void {
+    complete(OK);
+  }
+
   changeSettings(settings: NonNullable<ClusterMap["settings"]>, complete: (reply: Reply) => void): void {
     this.map = { ...this.map, settings: { ...this.map.settings, ...settings } };
     complete(OK);

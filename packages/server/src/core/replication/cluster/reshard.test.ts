@@ -1,0 +1,129 @@
+import { describe, expect, it } from "vitest";
+import { bootCounter, clusterId, groupId, type NodeId, nodeId, replicaId, SLOT_COUNT } from "../../base/index.ts";
+import { emptyMap } from "./map.ts";
+import { decodeMapEdit, editMap, encodeMapEdit, type MapEdit } from "./map-edit.ts";
+import { allShardsOf } from "./membership.ts";
+import { planReshard, type ReshardOrder } from "./reshard.ts";
+import { slotCountOf } from "./slot-balance.ts";
+import type { ClusterMap } from "./types.ts";
+
+const idOf = (at: number): NodeId => nodeId(String(at).padStart(40, "0"));
+const allUp = (): boolean => true;
+const apply = (map: ClusterMap, edit: MapEdit): ClusterMap =>
+  editMap(map, decodeMapEdit(encodeMapEdit(edit)) as MapEdit, map.version + 1);
+
+/** One shard and the coordinator, on the first three nodes. */
+function oneShard(nodes = 3): ClusterMap {
+  const ids = Array.from({ length: nodes }, (_, at) => idOf(at));
+  const addresses = { host: "h", peerPort: 1, respPort: 2, clusterPort: 3, grpcPort: 4, httpPort: 5 };
+  const replicas = (first: number) => ids.slice(0, 3).map((node, at) => ({ replica: replicaId(first + at), node }));
+  const map: ClusterMap = {
+    ...emptyMap(clusterId("c".repeat(40))),
+    nodes: new Map(
+      ids.map((id) => [id, { id, name: id, addresses, bootCounter: bootCounter(1), directory: undefined }]),
+    ),
+    metaReplicas: replicas(1),
+    shards: [{ group: groupId(1), slots: [{ from: 0, to: SLOT_COUNT - 1 }], replicas: replicas(4), epoch: 1 }],
+  };
+  return apply(map, { expected: 0, newShard: { nodes: ids.slice(0, 3), isCoordinator: true } });
+}
+
+function plan(map: ClusterMap, order: ReshardOrder, bytesPerSecond?: number) {
+  const proposal = planReshard(map, order, allUp, bytesPerSecond);
+  if (typeof proposal === "string") throw new Error(proposal);
+  return proposal;
+}
+
+/** Returns the map after the coordinator has carried out the order. */
+function carryOut(map: ClusterMap, order: ReshardOrder): ClusterMap {
+  const { edit, moves } = plan(map, order);
+  if (edit === undefined) return map;
+  const moved = moves.map(({ from, to, destination }) => ({ from, to, group: destination, epoch: map.version + 1 }));
+  const done = apply(apply(map, edit), { moved });
+  return apply(done, { expected: done.version, reshard: null });
+}
+
+const shards = (count: number): ReshardOrder => ({ kind: "shards", count });
+const sizesOf = (map: ClusterMap): number[] => map.shards.map(({ slots }) => slotCountOf(slots));
+const rangeCountOf = (map: ClusterMap): number => map.shards.flatMap(({ slots }) => slots).length;
+
+describe("changing the number of shards", () => {
+  it("ends with even shards, and moves only the slots that must move", () => {
+    let map = oneShard();
+    for (const count of [8, 3, 4, 5, 12, 7, 100, 2, 1]) {
+      const kept = sizesOf(map)
+        .sort((a, b) => b - a)
+        .slice(0, count)
+        .map((size, rank) => Math.min(size, Math.floor(SLOT_COUNT / count) + Number(rank < SLOT_COUNT % count)));
+      const before = map;
+      expect(slotCountOf(plan(map, shards(count)).moves)).toBe(SLOT_COUNT - kept.reduce((a, b) => a + b));
+      map = carryOut(map, shards(count));
+      expect(map.shards).toHaveLength(count);
+      expect(Math.max(...sizesOf(map)) - Math.min(...sizesOf(map))).toBeLessThanOrEqual(1);
+      expect(rangeCountOf(map)).toBeLessThan(rangeCountOf(before) + Math.max(count, before.shards.length));
+      expect(plan(map, shards(count)).edit).toBeUndefined();
+    }
+  });
+
+  it("keeps one range per shard when it splits and merges evenly, and reuses shards without slots", () => {
+    const eight = carryOut(oneShard(), shards(8));
+    const four = carryOut(eight, shards(4));
+    expect([rangeCountOf(eight), rangeCountOf(four)]).toEqual([8, 4]);
+    expect(allShardsOf(carryOut(four, shards(9)))).toHaveLength(allShardsOf(eight).length + 1);
+  });
+
+  it("spreads new shards over the nodes that have joined", () => {
+    const map = carryOut(oneShard(9), shards(16));
+    const hosts = [map.metaReplicas, ...allShardsOf(map).map(({ replicas }) => replicas)].flat();
+    expect([...map.nodes.keys()].map((id) => hosts.filter(({ node }) => node === id).length)).toEqual(Array(9).fill(6));
+  });
+
+  it("changes only the rate if it is repeated, and refuses another order meanwhile", () => {
+    const map = apply(oneShard(), plan(oneShard(), shards(4)).edit as MapEdit);
+    expect(plan(map, shards(4)).edit).toBeUndefined();
+    expect(plan(map, shards(4), 7).edit).toEqual({ expected: 2, reshard: { ...map.reshard, bytesPerSecond: 7 } });
+    expect(planReshard(map, shards(5), allUp)).toContain("--cancel");
+  });
+
+  it("explains what is not possible", () => {
+    const map = oneShard();
+    const range = (to: number, group: number): ReshardOrder => ({
+      kind: "range",
+      range: { from: 5, to },
+      to: groupId(group),
+    });
+    expect(planReshard(map, shards(0), allUp)).toContain("between 1 and 16384");
+    expect(planReshard(map, shards(5_000), allUp)).toContain("add nodes");
+    expect(planReshard(map, shards(2), (node) => node === idOf(0))).toContain("quorum");
+    expect(planReshard(map, range(9, 2), allUp)).toContain("no shard 2");
+    expect(planReshard(map, range(4, 1), allUp)).toContain("not a range");
+  });
+});
+
+describe("rebalancing", () => {
+  const four = carryOut(oneShard(), shards(4));
+  function rebalanced(weightOf: (slot: number) => number) {
+    const weights = Float64Array.from({ length: SLOT_COUNT }, (_, slot) => weightOf(slot));
+    const map = carryOut(four, { kind: "rebalance", weights });
+    const sum = (from: number, to: number): number => weights.subarray(from, to + 1).reduce((a, b) => a + b);
+    const sums = map.shards.map(({ slots }) => slots.reduce((total, { from, to }) => total + sum(from, to), 0));
+    expect(plan(map, { kind: "rebalance", weights }).moves).toEqual([]);
+    return { map, sums: sums.sort((a, b) => b - a) };
+  }
+
+  it("leaves nearly even shards alone", () => {
+    expect(rebalanced((slot) => (slot < 4_096 ? 1.04 : 1)).map).toBe(four);
+  });
+
+  it("spreads a heavy range", () => {
+    const { map, sums } = rebalanced((slot) => (slot < 1_000 ? 50 : 1));
+    expect(Math.max(...sums) / Math.min(...sums)).toBeLessThan(1.06);
+    expect(rangeCountOf(map)).toBeLessThanOrEqual(8);
+  });
+
+  it("separates slots that each outweigh a shard", () => {
+    const { sums } = rebalanced((slot) => (slot === 10 || slot === 20 ? 100_000 : 1));
+    expect(sums[0]).toBeLessThan(100_500);
+    expect(sums[2]).toBeLessThan(8_400);
+  });
+});

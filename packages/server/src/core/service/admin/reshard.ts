@@ -1,0 +1,75 @@
+import { groupId, latin1 } from "../../base/index.ts";
+import {
+  AsyncReply,
+  array,
+  type ErrorReply,
+  err,
+  integer,
+  type NodeHandlers,
+  OK,
+  type Reply,
+  SYNTAX_ERROR,
+  word,
+} from "../../execution/commands/index.ts";
+import type { NodeApi } from "../../node/index.ts";
+import type { ReshardOrder, SlotMove } from "../../replication/cluster/index.ts";
+
+/** At a lower rate, the pause after one chunk would look like a failure. */
+const BYTES_PER_SECOND_MIN = 64 * 1024;
+
+const NOT_A_NUMBER = err("value is not an integer or out of range");
+const RATE_TOO_LOW = err(`the rate must be at least ${BYTES_PER_SECOND_MIN} bytes per second`);
+
+interface Options {
+  bytesPerSecond: number | undefined;
+  isDryRun: boolean;
+}
+
+function numberOf(bytes: Uint8Array | undefined): number | undefined {
+  const text = bytes !== undefined && bytes.length <= 15 ? latin1(bytes) : "";
+  return /^\d+$/.test(text) ? Number(text) : undefined;
+}
+
+function parseOptions(args: readonly Uint8Array[]): Options | ErrorReply {
+  const options: Options = { bytesPerSecond: undefined, isDryRun: false };
+  for (let at = 0; at < args.length; at += 1) {
+    const name = word(args[at] as Uint8Array);
+    if (name === "dryrun") options.isDryRun = true;
+    else if (name === "rate" && at + 1 < args.length) {
+      at += 1;
+      options.bytesPerSecond = numberOf(args[at]);
+      if (options.bytesPerSecond === undefined) return NOT_A_NUMBER;
+      if (options.bytesPerSecond < BYTES_PER_SECOND_MIN) return RATE_TOO_LOW;
+    } else return SYNTAX_ERROR;
+  }
+  return options;
+}
+
+const movesReply = (moves: readonly SlotMove[]): Reply =>
+  array(moves.map(({ from, to, source, destination }) => array([from, to, source, destination].map(integer))));
+
+function start(node: NodeApi, order: ReshardOrder, rest: readonly Uint8Array[]): Reply | AsyncReply {
+  const options = parseOptions(rest);
+  if ("type" in options) return options;
+  const later = new AsyncReply();
+  node.reshard({ order, ...options }, (reply, moves) => later.complete(reply === OK ? movesReply(moves) : reply));
+  return later;
+}
+
+/** The commands that move slots between shards, which `sherd cluster` sends. The slots then move in the background. */
+export const reshardHandlers = (node: NodeApi): NodeHandlers<unknown> => ({
+  "cluster|cancel-reshard": () => {
+    const later = new AsyncReply();
+    node.cancelReshard((reply) => later.complete(reply));
+    return later;
+  },
+  "cluster|move-slots": (args) => {
+    const [from, to, group] = args.slice(0, 3).map(numberOf);
+    if (from === undefined || to === undefined || group === undefined || group >= 2 ** 32) return NOT_A_NUMBER;
+    return start(node, { kind: "range", range: { from, to }, to: groupId(group) }, args.slice(3));
+  },
+  "cluster|reshard": ([shards, ...rest]) => {
+    const count = numberOf(shards);
+    return count === undefined ? NOT_A_NUMBER : start(node, { kind: "shards", count }, rest);
+  },
+});
