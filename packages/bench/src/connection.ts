@@ -100,6 +100,8 @@ class FakeNode {
       ownerChanges: 0,
       atomicReads: { reads: 0, conflicts: 0 },
       changeSettings: () => undefined,
+      reshard: () => undefined,
+      cancelReshard: () => undefined,
       finishUpgrade: () => undefined,
       onIterationEnd: (listener) => void this.#listeners.push(listener),
     };
