@@ -57,7 +57,7 @@ const mayImport = {
   keyspace: ["admission", "commands", "state-machine", "cluster", "node"],
   dispatch: ["commands", "acl", "admission", "state-machine", "cluster", "node", "keyspace"],
   "admin/settings": ["cluster", "commands", "pubsub", "statistics"],
-  admin: ["commands", "acl", "cluster", "node", "pubsub", "statistics", "admin/settings"],
+  admin: ["commands", "acl", "cluster", "node", "pubsub", "keyspace", "statistics", "admin/settings"],
   "connection/requests": [
     "admission",
     "commands",

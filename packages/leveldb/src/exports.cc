@@ -10,6 +10,7 @@
 #include "leveldb/filter_policy.h"
 #include "module.h"
 #include "reclaim.h"
+#include "sizes.h"
 
 #define EXPORT(name) __attribute__((export_name(name)))
 using namespace leveldb;
@@ -197,6 +198,23 @@ int GetRange(size_t from_size, size_t to_size, uint32_t rows_max, uint32_t bytes
   Set(4, more);
   Set(8, where.size());
   return kOk;
+}
+
+// room: {length, first key, length, end key}... out: the estimated bytes in each range, as doubles.
+EXPORT("rangeSizes") void RangeSizes(uint32_t count) {
+  reading = true;
+  Damages damages;
+  out.clear();
+  const char* at = room.data();
+  for (uint32_t next = 0; next < count; ++next) {
+    const Slice from(at + 4, Number(at));
+    at += 4 + from.size();
+    const Slice to(at + 4, Number(at));
+    at += 4 + to.size();
+    const double bytes = SizeEstimator::BytesIn(db, Range(from, to));
+    out.append(reinterpret_cast<const char*>(&bytes), sizeof bytes);
+  }
+  reading = false;
 }
 
 EXPORT("snapshot") const Snapshot* GetSnapshot() { return db->GetSnapshot(); }

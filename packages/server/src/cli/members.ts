@@ -125,13 +125,14 @@ const mapLeader = ({ groups }: ClusterStatus): string | undefined =>
   groups.find(({ group }) => group === META_GROUP)?.leader;
 
 /** `status` is from just before the command was sent. */
-function describeRefusal(refusal: string, status: ClusterStatus, args: readonly string[]): string {
+export function describeRefusal(refusal: string, status: ClusterStatus, args: readonly string[]): string {
   if (refusal.startsWith("INDETERMINATE ")) {
     return `The change may or may not take effect: ${noQuorum(status)}. It is safe to run the command again`;
   }
   // A node that restarts without a quorum cannot load the ACL users, and replies LOADING to every command.
   const cannotLoad = refusal.startsWith("LOADING ") && mapLeader(status) === undefined;
-  if (refusal.startsWith("CLUSTERDOWN ") || cannotLoad) return `Nothing was changed: ${noQuorum(status)}`;
+  const isMapDown = refusal.startsWith("CLUSTERDOWN ") && (args[0] !== "REBALANCE" || mapLeader(status) === undefined);
+  if (isMapDown || cannotLoad) return `Nothing was changed: ${noQuorum(status)}`;
   return `Nothing was changed: ${needsUpgradeTo(LEVEL_2, status) ? finishFirst(args) : refusal}`;
 }
 
@@ -146,18 +147,29 @@ function noQuorum({ nodes }: ClusterStatus): string {
 
 /** Sends a CLUSTER subcommand to one node. Returns the text of the reply, or the text of the error as `refusal`. */
 export async function sendClusterCommand(
-  { name, addresses }: Pick<NodeSummary, "name" | "addresses">,
+  node: Pick<NodeSummary, "name" | "addresses">,
   options: StatusOptions,
   args: readonly string[],
 ): Promise<{ readonly text: string } | { readonly refusal: string }> {
+  const result = await callCluster(node, options, args);
+  if ("refusal" in result) return result;
+  const { reply } = result;
+  if (reply instanceof Uint8Array) return { text: Buffer.from(reply).toString() };
+  return typeof reply === "string" ? { text: reply } : { refusal: `${node.name} sent an unexpected reply` };
+}
+
+/** Like `sendClusterCommand`, for a reply of any type. */
+export async function callCluster(
+  { addresses }: Pick<NodeSummary, "addresses">,
+  options: StatusOptions,
+  args: readonly string[],
+): Promise<{ readonly reply: unknown } | { readonly refusal: string }> {
   const { openConnection } = await import("./target/resp.ts");
   const { host, respPort: port } = addresses;
   const connection = await openConnection({ host, port, tls: clientTls(options), credentials: credentialsOf(options) });
   try {
     const reply = await connection.call(["CLUSTER", ...args]);
-    if (reply instanceof RespError) return { refusal: reply.message.replace(/^ERR /, "") };
-    if (reply instanceof Uint8Array) return { text: Buffer.from(reply).toString() };
-    return typeof reply === "string" ? { text: reply } : { refusal: `${name} sent an unexpected reply` };
+    return reply instanceof RespError ? { refusal: reply.message.replace(/^ERR /, "") } : { reply };
   } finally {
     connection.destroy();
   }

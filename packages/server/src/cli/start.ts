@@ -76,8 +76,8 @@ async function start(resolved: Resolved): Promise<ExitCode> {
   }
 }
 
-function describeBeginning({ created, file }: LocalCluster, data: string): string {
-  const size = `${count(file.nodes.length, "node")}, ${count(file.shards, "shard")}`;
+function describeBeginning({ created, file, shards }: LocalCluster, data: string): string {
+  const size = `${count(file.nodes.length, "node")}, ${count(shards, "shard")}`;
   // After nodes have joined, the replica count in the file may be out of date, so it is not printed.
   if (file.nodes.some(({ joined }) => joined)) return `Starting the cluster in ${data}: ${size}.`;
   const shape = `${size}, ${count(file.replicas, "replica")} per shard`;

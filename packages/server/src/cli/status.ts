@@ -1,5 +1,6 @@
 import type { Command } from "commander";
 import { LEVEL_NEWEST, META_GROUP } from "../core/base/index.ts";
+import { slotCountOf } from "../core/replication/cluster/index.ts";
 import {
   allGroupsOf,
   type ClusterStatus,
@@ -11,6 +12,7 @@ import {
 import { addCredentialOptions, basicAuthorization, type CredentialOptions, credentialsOf } from "./credentials.ts";
 import { EXIT, runSubcommand } from "./exit.ts";
 import { parsePort } from "./options.ts";
+import { describeProgress, describeRange, describeSize } from "./reshard-text.ts";
 import { table } from "./text-table.ts";
 import { diagnoseTlsMismatch } from "./tls-mismatch.ts";
 import { addTlsOptions, clientTls, type TlsOptions } from "./tls-options.ts";
@@ -26,7 +28,7 @@ export function register(program: Command): void {
     .option("--json", "print JSON")
     .action((options: StatusOptions & { readonly json?: boolean }) =>
       runSubcommand(async () => {
-        const status = await clusterStatus(options);
+        const status = await clusterStatus(options, true);
         process.stdout.write(
           options.json === true ? `${JSON.stringify(status, undefined, 2)}\n` : formatStatus(status),
         );
@@ -43,13 +45,15 @@ export function addStatusOptions(command: Command): Command {
 }
 
 /** Throws what `askCluster`, `clientTls` and `credentialsOf` throw. */
-export async function clusterStatus(options: StatusOptions): Promise<ClusterStatus> {
+export async function clusterStatus(options: StatusOptions, withUsage = false): Promise<ClusterStatus> {
   const { askCluster } = await import("../daemon/status.ts");
   const credentials = credentialsOf(options);
   const authorization = credentials && basicAuthorization(credentials);
   const tls = clientTls(options);
   const { host, httpPort } = options;
-  return diagnoseTlsMismatch({ host, port: httpPort, tls }, () => askCluster(host, httpPort, { tls, authorization }));
+  return diagnoseTlsMismatch({ host, port: httpPort, tls }, () =>
+    askCluster(host, httpPort, { tls, authorization, withUsage }),
+  );
 }
 
 const UPGRADE_WARNING = [
@@ -69,9 +73,11 @@ export function formatStatus(status: ClusterStatus): string {
     `${node.addresses.grpcPort}`,
     `${node.addresses.httpPort}`,
   ]);
+  const hasUsage = status.groups.some(({ bytes }) => bytes !== undefined);
   const groups = allGroupsOf(status).map((group) => [
     group === status.coordinator ? "coordinator" : group.group === META_GROUP ? "meta" : `${group.group}`,
     describeSlots(group),
+    ...(hasUsage ? describeUsage(group) : []),
     group.leader ?? "NONE",
     group.term === undefined ? "?" : `${group.term}`,
     group.replicas.map(describeReplica).join(", "),
@@ -92,10 +98,14 @@ export function formatStatus(status: ClusterStatus): string {
     ...table([["NODE", "STATE", "LEADS", "REPLICAS", "HOST", "RESP", "CLUSTER", "GRPC", "HTTP"], ...nodes]),
     ...(problems.length === 0 ? [] : ["", ...problems]),
     "",
-    ...table([["SHARD", "SLOTS", "LEADER", "TERM", "REPLICAS (entries behind)"], ...groups]),
+    ...table([
+      ["SHARD", "SLOTS", ...(hasUsage ? ["SIZE", "OPS/S"] : []), "LEADER", "TERM", "REPLICAS (entries behind)"],
+      ...groups,
+    ]),
     "",
     verdict,
     ...(status.crossShard === undefined ? [] : [describeCrossShard(status.crossShard)]),
+    ...(status.reshard === undefined ? [] : [`Slots are being moved. ${describeProgress(status.reshard)}`]),
     ...(status.rebalancing ? ["Replicas are still being moved. `sherd wait --ready` waits until that is done."] : []),
     ...(needsUpgradeTo(LEVEL_NEWEST, status) ? ["", UPGRADE_WARNING] : []),
     "",
@@ -119,9 +129,17 @@ function describeCrossShard(summary: CrossShardSummary): string {
   return `${all} Batches: ${batches}. Requests per batch: ${sizes}. Retries: ${retries}.`;
 }
 
-function describeSlots(group: GroupSummary): string {
-  if (group.slots.length === 0) return "-";
-  return group.slots.map(({ from, to }) => (from === to ? `${from}` : `${from}-${to}`)).join(",");
+/** `--json` has all ranges. */
+const RANGES_SHOWN_MAX = 4;
+
+function describeSlots({ slots }: GroupSummary): string {
+  if (slots.length > RANGES_SHOWN_MAX) return `${slotCountOf(slots)} in ${slots.length} ranges`;
+  return slots.length === 0 ? "-" : slots.map(describeRange).join(",");
+}
+
+function describeUsage({ slots, bytes, commandsPerSecond = 0 }: GroupSummary): string[] {
+  if (bytes === undefined) return slots.length === 0 ? ["-", "-"] : ["?", "?"];
+  return [describeSize(bytes), commandsPerSecond.toFixed(0)];
 }
 
 function describeReplica(replica: ReplicaSummary): string {

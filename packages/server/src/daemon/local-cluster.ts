@@ -1,7 +1,8 @@
 import { randomBytes } from "node:crypto";
-import { existsSync, readdirSync } from "node:fs";
+import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { SherdError } from "../core/base/index.ts";
+import { decodeMap, SAVED_MAP_FILE } from "../core/replication/cluster/index.ts";
 import { lockDirectory } from "../platform/disk/index.ts";
 import {
   type ClusterFile,
@@ -43,6 +44,8 @@ export interface LocalCluster {
   /** The cluster file without the removed nodes. */
   readonly file: ClusterFile;
   readonly path: string;
+  /** The present number of shards, which differs from the file's after resharding. */
+  readonly shards: number;
   /** False if the cluster already existed. */
   readonly created: boolean;
   /** Durably writes the cluster file. Call it after all checks for the start have passed. */
@@ -70,7 +73,8 @@ export async function openLocalCluster(options: LocalClusterOptions): Promise<Lo
       const save = (): Promise<void> =>
         usingDirectory(options.data, () => writeFileDurably(path, formatClusterFile(file)));
       const running = { ...file, nodes: runningOf(file, options.data) };
-      return { file: running, path, created: found === undefined, save, release: () => lock.release() };
+      const shards = currentShardsOf(file, options.data);
+      return { file: running, path, shards, created: found === undefined, save, release: () => lock.release() };
     } catch (error) {
       await lock.release();
       throw error;
@@ -102,16 +106,35 @@ function newCluster(options: LocalClusterOptions): ClusterFile {
   };
 }
 
+/** The file has the number of shards at the first start. The newest map that a node has saved has the present one. */
+function currentShardsOf(file: ClusterFile, data: string): number {
+  let newest = { version: 0, shards: file.shards };
+  for (const { name } of file.nodes) {
+    const path = join(data, name, SAVED_MAP_FILE);
+    try {
+      const { version, shards } = decodeMap(readFileSync(path), path);
+      if (version > newest.version) newest = { version, shards: shards.length };
+    } catch {
+      // A node has no map before its first start. It reports an unreadable one itself, and the other nodes must still start.
+    }
+  }
+  return newest.shards;
+}
+
 function sameCluster(found: ClusterFile, options: LocalClusterOptions, path: string): ClusterFile {
-  const shape = [
-    ["--shards", found.shards, options.shards],
-    ["--replicas", found.replicas, options.replicas],
-  ] as const;
-  for (const [flag, has, asked] of shape) {
-    if (asked === undefined || asked === has) continue;
+  const shards = currentShardsOf(found, options.data);
+  // The first number stays valid, so that a service definition need not change when the cluster is resharded.
+  if (options.shards !== undefined && options.shards !== found.shards && options.shards !== shards) {
+    const now = shards === found.shards ? "" : ` and has ${shards} now`;
     throw new SherdError(
       "SHERD_CONFIG_INVALID",
-      `The cluster in ${path} was created with ${flag} ${has}, so it cannot start with ${flag} ${asked}: omit the option, or choose another --data.`,
+      `The cluster in ${path} was created with --shards ${found.shards}${now}, so it cannot start with --shards ${options.shards}: omit the option, and then run \`sherd cluster reshard --shards ${options.shards}\`.`,
+    );
+  }
+  if (options.replicas !== undefined && options.replicas !== found.replicas) {
+    throw new SherdError(
+      "SHERD_CONFIG_INVALID",
+      `The cluster in ${path} was created with --replicas ${found.replicas}, so it cannot start with --replicas ${options.replicas}: omit the option, or choose another --data.`,
     );
   }
   const running = runningOf(found, options.data).length;

@@ -63,6 +63,13 @@ export const clusterMapSchema: z.ZodType<ClusterMap> = z
     shards,
     slotlessShards: shards.optional(),
     coordinator: count.transform(groupId).optional(),
+    reshard: z
+      .object({
+        target: z.array(z.object({ from: slotNumber, to: slotNumber, group: count.transform(groupId) })),
+        bytesPerSecond: z.number(),
+        slots: count.optional(),
+      })
+      .optional(),
   })
   .transform((map): ClusterMap => {
     const nodes = map.nodes.map((info): [NodeId, NodeInfo] => [info.id, { ...info, directory: info.directory }]);

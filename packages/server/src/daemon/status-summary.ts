@@ -1,6 +1,6 @@
 import type { GroupId, Level, NodeId } from "../core/base/index.ts";
 import { LEVEL_1, META_GROUP } from "../core/base/index.ts";
-import type { GroupStatus, NodeStatus, Problem } from "../core/node/index.ts";
+import type { GroupStatus, NodeStatus, Problem, ShardUsage } from "../core/node/index.ts";
 import { Role } from "../core/raft/index.ts";
 import {
   allShardsOf,
@@ -12,6 +12,7 @@ import {
   type SlotRange,
 } from "../core/replication/cluster/index.ts";
 import { hasPendingMoves } from "./pending-moves.ts";
+import { type ReshardSummary, summarizeReshard } from "./reshard-summary.ts";
 
 /** The state of a cluster, as `sherd status` shows it. */
 export interface ClusterStatus {
@@ -28,6 +29,8 @@ export interface ClusterStatus {
   readonly coordinator?: GroupSummary | undefined;
   /** Undefined if no reachable node has seen a cross-shard request. */
   readonly crossShard?: CrossShardSummary | undefined;
+  /** Undefined unless slots are being moved between shards. */
+  readonly reshard?: ReshardSummary | undefined;
 }
 
 /** Counts since each node started, summed over the nodes that replied. */
@@ -70,6 +73,9 @@ export interface GroupSummary {
    */
   readonly level: Level | undefined;
   readonly replicas: readonly ReplicaSummary[];
+  /** These two are set if they were asked for and the leader has reported them (see `ShardUsage`). */
+  readonly bytes?: number | undefined;
+  readonly commandsPerSecond?: number | undefined;
 }
 
 export interface ReplicaSummary {
@@ -98,6 +104,7 @@ export type NodeReport = Omit<NodeStatus, "problems" | "levels" | "groups"> & {
   readonly problems?: readonly NodeProblem[] | undefined;
   readonly levels?: NodeLevels | undefined;
   readonly commands?: number | undefined;
+  readonly usage?: readonly ShardUsage[] | undefined;
 };
 
 /** Combines the nodes' reports. `silent` has the reason for each node that did not reply. */
@@ -119,6 +126,7 @@ export function summarize(
       .sort((a, b) => b.status.term - a.status.term)[0];
     if (leader !== undefined) leads.set(leader.node, (leads.get(leader.node) ?? 0) + 1);
     return {
+      ...(leader && replies.get(leader.node)?.usage?.find((usage) => usage.group === group)),
       group,
       slots,
       leader: leader === undefined ? undefined : nameOf(leader.node),
@@ -163,6 +171,7 @@ export function summarize(
     groups: groups.filter(({ group }) => group !== coordinatorOf(map)),
     coordinator: groups.find(({ group }) => group === coordinatorOf(map)),
     crossShard: crossShardOf([...replies.values()]),
+    reshard: summarizeReshard(map, groups, [...replies.values()].find(({ move }) => move?.transfer)?.move?.transfer),
   };
 }
 

@@ -53,6 +53,7 @@ const replySchema = z.looseObject({
   problems: z.array(z.looseObject({ kind: z.string(), unready: z.boolean(), text: z.string() })).optional(),
   numbers: z.record(z.string(), z.number()).default({}),
   commands: integer.optional(),
+  usage: z.array(z.looseObject({ group: integer, bytes: z.number(), commandsPerSecond: z.number() })).optional(),
   firstClusterId: z.string().optional(),
   map: clusterMapSchema,
 });
@@ -62,6 +63,8 @@ export interface AskOptions {
   readonly tls?: SecureContextOptions | undefined;
   /** The value of the Authorization header, if the cluster has users. */
   readonly authorization?: string | undefined;
+  /** Also measure the size and load of the shards, which costs the nodes some milliseconds. */
+  readonly withUsage?: boolean;
 }
 
 /**
@@ -126,10 +129,11 @@ const NOT_ADMITTED: Readonly<Record<number, string>> = {
   403: "the user may not run INFO (HTTP 403)",
 };
 
-async function get(host: string, port: number, { tls, authorization }: AskOptions): Promise<string> {
+async function get(host: string, port: number, { tls, authorization, withUsage }: AskOptions): Promise<string> {
   const headers = authorization === undefined ? {} : { authorization };
   const limits = { timeoutMs: STATUS_TIMEOUT_MS, replyBytesMax: STATUS_BYTES_MAX };
-  const { status, text } = await sendHttpRequest({ host, port, path: "/status", headers, tls, ...limits });
+  const path = withUsage === true ? "/status?usage" : "/status";
+  const { status, text } = await sendHttpRequest({ host, port, path, headers, tls, ...limits });
   if (status === 200) return text;
   const notAdmitted = NOT_ADMITTED[status];
   throw notAdmitted === undefined ? new Error(`HTTP ${status}`) : new NotAdmitted(notAdmitted);

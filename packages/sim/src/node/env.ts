@@ -190,6 +190,10 @@ export class ObservedEngine implements Engine {
     this.#engine.flushMemtable(...args);
   }
 
+  rangeSizes(...args: Parameters<Engine["rangeSizes"]>): void {
+    this.#engine.rangeSizes(...args);
+  }
+
   sizeBytes(...args: Parameters<Engine["sizeBytes"]>): void {
     this.#engine.sizeBytes(...args);
   }

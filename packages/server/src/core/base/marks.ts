@@ -59,6 +59,7 @@ export const MARKS = [
   "log: write hangs",
   "messages: part lost",
   "move: export unknown",
+  "move: empty shard sealed",
   "move: import rejected",
   "move: read of keys waits for the map",
   "move: slots handed over",

@@ -41,6 +41,11 @@ export interface Engine {
   flushMemtable(done: () => void): void;
   /** Reports the approximate size on disk. */
   sizeBytes(done: (bytes: number) => void): void;
+  /**
+   * Estimates the bytes in each key range without reading its rows. The result may include overwritten and deleted rows,
+   * and the last block of rows before a bound may count for the range behind it.
+   */
+  rangeSizes(ranges: readonly KeyBounds[], done: (bytes: readonly number[]) => void): void;
   /** Waits for operations in flight, then closes the engine and its snapshots. */
   close(done: () => void): void;
 }
@@ -72,11 +77,14 @@ export interface Corruption {
   readonly where: string;
 }
 
-export interface RangeOptions {
+export interface KeyBounds {
   /** First key, inclusive. */
   readonly from: Uint8Array;
   /** End, exclusive. */
   readonly to: Uint8Array;
+}
+
+export interface RangeOptions extends KeyBounds {
   readonly rowsMax: number;
   /** The result ends after the row that exceeds this size. */
   readonly bytesMax: number;

@@ -17,6 +17,7 @@ export type {
   EngineBatch,
   EngineSnapshot,
   EngineWatcher,
+  KeyBounds,
   RangeOptions,
   RangeResult,
 } from "./engine.ts";

@@ -11,6 +11,7 @@ import type { Store } from "../storage/store/index.ts";
 import type { Log } from "../storage/wal/index.ts";
 import type { BootstrapBarrier } from "./bootstrap-barrier.ts";
 import type { CoordinatorSetup } from "./coordinator-setup.ts";
+import type { EmptyShards } from "./empty-shards.ts";
 import type { MapChanges } from "./map-changes.ts";
 import type { MembershipController } from "./membership-controller.ts";
 import type { ReplicaHost } from "./replica-host.ts";
@@ -26,6 +27,7 @@ const EXEC_ROUNDS_MAX = 64;
 
 interface EventLoopDependencies {
   readonly coordinatorSetup: CoordinatorSetup;
+  readonly emptyShards: EmptyShards;
   readonly env: Env;
   readonly raft: RaftCore;
   readonly raftEvents: RaftEvents;
@@ -136,6 +138,8 @@ export class EventLoop {
     this.#deps.bootstrapBarrier.check();
     mapChanges.tick();
     this.#deps.reconciler.tick();
+    this.#deps.emptyShards.tick(nowMs);
+    this.#deps.host.slotLoad.tick(nowMs);
     this.#deps.upgrade.tick();
     requests.tick(this.#deps.busy.graceMs);
     this.#deps.coordinator.tick();

@@ -26,7 +26,7 @@ export { Node } from "./node.ts";
 export { type OpenNodeOptions, openNode } from "./open.ts";
 export type { ReplicationProgress } from "./replication-progress.ts";
 export type { LatencySource } from "./status/collector.ts";
-export type { GroupStatus, Problem, ReplicaState, StatusModel } from "./status/model.ts";
+export type { GroupStatus, MoveState, Problem, ReplicaState, ShardUsage, StatusModel } from "./status/model.ts";
 export { type NodeStatus, statusNumbers, toNodeStatus } from "./status/node-status.ts";
 export { TickClock } from "./tick-clock.ts";
 export type { TickListener } from "./tick-schedule.ts";

@@ -103,7 +103,7 @@ function plannedHere(options: OpenNodeOptions): PlannedReplica[] {
       planned.push({ group: META_GROUP, replica: member.replica, rows: () => metaSystemRows(map) });
     }
   }
-  for (const shard of map.shards) {
+  for (const shard of allShardsOf(map)) {
     if (shard.creation !== undefined) continue;
     for (const member of shard.replicas) {
       if (member.node !== self.id) continue;

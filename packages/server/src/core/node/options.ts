@@ -32,6 +32,8 @@ export interface NodeOptions {
   readonly admissionLimits?: AdmissionLimits | undefined;
   /** Defaults to the production limits. */
   readonly largeRequests?: LargeRequestLimits | undefined;
+  /** A shard without slots and rows is removed after this time. Defaults to the lifetime of an idle session. */
+  readonly emptyShardMs?: number | undefined;
   readonly busyLimits?: BusyLimits | undefined;
   /** The memory that a cross-shard batch may use for the rows that it reads, while this node is the coordinator. */
   readonly batchBytesMax?: number | undefined;

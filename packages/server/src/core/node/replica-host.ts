@@ -22,7 +22,7 @@ import type { GroupStart, RaftCore, RaftEvents } from "../raft/index.ts";
 import { type ClusterMap, MetaStateMachine, nodeOf } from "../replication/cluster/index.ts";
 import type { BusyNodes, LeaderHints } from "../replication/leadership/index.ts";
 import { encodeTransferMessage } from "../replication/messages/index.ts";
-import { type HostingNode, Replica, type Rerouted } from "../replication/replica/index.ts";
+import { type HostingNode, Replica, type Rerouted, SlotLoad } from "../replication/replica/index.ts";
 import type { Requests } from "../replication/routing/index.ts";
 import type { Keyspace, Store } from "../storage/store/index.ts";
 import type { Log } from "../storage/wal/index.ts";
@@ -67,7 +67,8 @@ export class ReplicaHost implements HostingNode {
   readonly admission: AdmissionControl;
   readonly largeRequests: LargeRequestLimits;
   readonly transferLocks: TransferLocks = new TransferLocks();
-  /** All shards on this node count into this. */
+  /** All shards on this node count into these two. */
+  readonly slotLoad: SlotLoad = new SlotLoad();
   readonly keyspaceCounts: KeyspaceStatistics = new KeyspaceStatistics();
   activeExpiry = true;
   snapshotSentBytes = 0;

@@ -7,6 +7,7 @@ import {
   type ClusterMap,
   type CurrentMap,
   isRemoved,
+  isShardRemoved,
   placementsOf,
   preferredLeader,
   type ShardCreation,
@@ -66,6 +67,9 @@ export class ReplicaReconciler {
   #reconcile(): void {
     const { self, map, replicas, store } = this.#deps;
     this.#reconciled = map.current;
+    for (const here of replicas.values()) {
+      if (isShardRemoved(map.current, here.group) && !here.transfers.installing) this.#remove(here);
+    }
     // Until the membership changes, the replicas of the bootstrap plan are created by `openNode`.
     const placements =
       map.current.membership === undefined

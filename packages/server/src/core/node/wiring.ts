@@ -17,6 +17,7 @@ import { Upgrade } from "../replication/upgrade/index.ts";
 import { BootstrapBarrier } from "./bootstrap-barrier.ts";
 import { Broadcast } from "./broadcast.ts";
 import { CoordinatorSetup } from "./coordinator-setup.ts";
+import { EmptyShards } from "./empty-shards.ts";
 import { EventLoop } from "./event-loop.ts";
 import { LocalMap } from "./local-map.ts";
 import { LogEvents } from "./log-events.ts";
@@ -158,8 +159,11 @@ export function wireNode(options: NodeOptions): NodeComponents {
   const scheduler = new ReplicaScheduler(env);
   const host: ReplicaHost = new ReplicaHost(options, { ...cluster, raftEvents, scheduler, commandOf, onLeaderChange });
   const reconciler = new ReplicaReconciler({ ...cluster, host });
-  const coordinatorSetup = new CoordinatorSetup(cluster);
-  const loop = new EventLoop({ ...cluster, raftEvents, scheduler, host, reconciler, coordinatorSetup });
+  const tasks = {
+    coordinatorSetup: new CoordinatorSetup(cluster),
+    emptyShards: new EmptyShards(cluster, options.emptyShardMs),
+  };
+  const loop = new EventLoop({ ...cluster, raftEvents, scheduler, host, reconciler, ...tasks });
   const collector = new StatusCollector(self, { ...cluster, host, reconciler, loop });
   const events = { logEvents: new LogEvents(cluster), peerEvents: new PeerEvents(cluster) };
   return { ...cluster, ...events, writeCosts, progressCommand, host, loop, collector };

@@ -189,7 +189,7 @@ export const SETTINGS: { readonly [Name in SettingName]-?: SettingOf<NonNullable
   shards: {
     type: "integer",
     group: "Cluster",
-    help: "number of shards; fixed at the first start",
+    help: "number of shards at the first start; `sherd cluster reshard` changes it later",
     commands: ["start"],
     min: 1,
     max: SLOT_COUNT,

@@ -2,7 +2,7 @@ import type { IncomingMessage, ServerResponse } from "node:http";
 import { utf8Bytes } from "../../core/base/index.ts";
 import type { Access } from "../../core/execution/acl/index.ts";
 import { type CommandSpec, commandByName } from "../../core/execution/commands/index.ts";
-import { type NodeApi, type StatusModel, toNodeStatus } from "../../core/node/index.ts";
+import { type NodeApi, type ShardUsage, type StatusModel, toNodeStatus } from "../../core/node/index.ts";
 import { originalIdOf } from "../../core/replication/cluster/index.ts";
 import { refusalOf } from "../credentials.ts";
 import type { Front, Listen } from "../listen.ts";
@@ -10,6 +10,9 @@ import { openHttp } from "./open.ts";
 
 /** The maximum number of HTTP connections. Further connections are closed. */
 export const HTTP_CONNECTIONS_MAX = 1_024;
+
+/** The status must arrive in time even if the disk hangs. */
+const USAGE_MS_MAX = 1_000;
 
 export interface HttpOptions extends Listen {
   /** Restricts `/status` and `/metrics` to users who may run INFO. If it is undefined, they are unrestricted. */
@@ -23,7 +26,7 @@ export interface HttpOptions extends Listen {
 /** Serves `/healthz`, `/readyz`, `/status` and `/metrics`. */
 export function startHttp(node: NodeApi, options: HttpOptions): Promise<Front> {
   return openHttp({ ...options, what: "HTTP", connectionsMax: HTTP_CONNECTIONS_MAX }, (request, response) => {
-    const path = (request.url ?? "").split("?", 1)[0] as string;
+    const [path = "", query] = (request.url ?? "").split("?", 2);
     request.resume();
     if (request.method !== "GET" && request.method !== "HEAD") {
       response.setHeader("Allow", "GET, HEAD");
@@ -36,6 +39,7 @@ export function startHttp(node: NodeApi, options: HttpOptions): Promise<Front> {
       return;
     }
     if (path === "/metrics" && options.metrics !== undefined) serveMetrics(node, options.metrics, response);
+    else if (path === "/status" && query === "usage") serveUsage(node, response, options.commandCount);
     else serve(node, path, response, options.commandCount);
   });
 }
@@ -91,11 +95,21 @@ function serve(node: NodeApi, path: string, response: ServerResponse, commandCou
       serveReady(node.inspect(), response);
       return;
     case "/status":
-      send(response, 200, "application/json", `${JSON.stringify(statusBody(node, commandCount?.()), undefined, 2)}\n`);
+      sendJson(response, statusBody(node, commandCount?.()));
       return;
     default:
       send(response, 404, "text/plain", "known paths: /healthz /readyz /status /metrics\n");
   }
+}
+
+/** Serves the status with the size and load of the shards that the node leads, or without them if the engine is slow. */
+function serveUsage(node: NodeApi, response: ServerResponse, commandCount: HttpOptions["commandCount"]): void {
+  const answer = (usage?: readonly ShardUsage[]): void => {
+    clearTimeout(timer);
+    if (!response.headersSent) sendJson(response, { ...statusBody(node, commandCount?.()), usage });
+  };
+  const timer = setTimeout(answer, USAGE_MS_MAX);
+  node.inspect().measureShards(answer);
 }
 
 /** Shows only the kinds of the problems. Their texts name nodes and shards, and this path needs no authentication. */
@@ -138,11 +152,15 @@ function statusBody(node: NodeApi, commands: number | undefined): Record<string,
       slotlessShards: slotlessShards?.map((shard) => ({ ...shard, leader: node.leaderOf(shard.group) })),
       coordinator,
       settings,
+      reshard: node.map.reshard,
       // The rest of the membership is omitted: join tokens are secret, and the lists of former members are long.
       membership: membership && { copies: membership.copies, leaving: membership.leaving },
     },
   };
 }
+
+const sendJson = (response: ServerResponse, body: unknown): void =>
+  send(response, 200, "application/json", `${JSON.stringify(body, undefined, 2)}\n`);
 
 function send(response: ServerResponse, status: number, type: string, body: string): void {
   response.writeHead(status, { "content-type": `${type}; charset=utf-8`, "cache-control": "no-store" });

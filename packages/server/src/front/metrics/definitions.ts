@@ -2,6 +2,7 @@ import { COMMANDS, CONNECTIONS } from "./clients.ts";
 import { CROSS_SHARD } from "./cross-shard.ts";
 import { MEMORY } from "./memory.ts";
 import type { MetricDefinition } from "./metric.ts";
+import { MOVES } from "./moves.ts";
 import { NODE } from "./node.ts";
 import { SHARDS } from "./shards.ts";
 import { STORAGE } from "./storage.ts";
@@ -16,5 +17,6 @@ export const metricDefinitions: readonly MetricDefinition[] = [
   ...STORAGE,
   ...SHARDS,
   ...CROSS_SHARD,
+  ...MOVES,
   ...TLS,
 ];

@@ -36,6 +36,7 @@ interface Exports {
   oldestLog(): number;
   getMany(count: number, bytesMax: number): number;
   range(from: number, to: number, rowsMax: number, bytesMax: number, values: number, snapshot: number): number;
+  rangeSizes(count: number): void;
   snapshot(): number;
   release(snapshot: number): void;
   unreadable(): number;
@@ -225,6 +226,12 @@ export class Database {
     this.#bytes().set(to, at + from.length);
     const { rowsMax, bytesMax, values } = limits;
     this.#check(this.#exports.range(from.length, to.length, rowsMax, bytesMax, values ? 1 : 0, snapshot));
+    return this.#out();
+  }
+
+  rangeSizes(count: number, keys: Uint8Array): Uint8Array {
+    this.#copyIn(keys);
+    this.#exports.rangeSizes(count);
     return this.#out();
   }
 

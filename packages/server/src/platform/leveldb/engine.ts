@@ -6,6 +6,7 @@ import type {
   EngineSnapshot,
   EngineWatcher,
   Env,
+  KeyBounds,
   RangeOptions,
   RangeResult,
 } from "../../core/env/index.ts";
@@ -170,6 +171,15 @@ export class LevelEngine implements Engine {
         this.#send({ kind: "release", snapshot });
       },
     };
+  }
+
+  rangeSizes(ranges: readonly KeyBounds[], done: (bytes: readonly number[]) => void): void {
+    const keys = encodeKeys(ranges.flatMap(({ from, to }) => [from, to]));
+    this.#request({ kind: "rangeSizes", count: ranges.length, keys }, (reply) => {
+      const { buffer, byteOffset } = (reply as Extract<Reply, { kind: "read" }>).bytes;
+      const sizes = new DataView(buffer, byteOffset);
+      done(ranges.map((_range, at) => sizes.getFloat64(8 * at, true)));
+    });
   }
 
   sizeBytes(done: (bytes: number) => void): void {

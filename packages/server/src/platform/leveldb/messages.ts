@@ -16,6 +16,8 @@ export type Request = { readonly id: number } & (
       /** 0 reads the current state. */
       readonly snapshot: number;
     }
+  /** `keys` has both bounds of each of `count` ranges, in the same form. */
+  | { readonly kind: "rangeSizes"; readonly count: number; readonly keys: Uint8Array }
   | { readonly kind: "snapshot" }
   | { readonly kind: "release"; readonly snapshot: number }
   /** Some rows of the batch with this number. They have no effect before its `write`. */

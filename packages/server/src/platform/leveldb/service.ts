@@ -150,6 +150,8 @@ export class Service {
         const snapshot = this.#snapshots.get(request.snapshot) ?? 0;
         return this.#reply({ kind: "read", id, bytes: database.range(request.from, request.to, request, snapshot) });
       }
+      case "rangeSizes":
+        return this.#reply({ kind: "read", id, bytes: database.rangeSizes(request.count, request.keys) });
       case "snapshot":
         this.#snapshots.set(id, database.snapshot());
         return;

@@ -75,6 +75,7 @@ export {
   RAISE_LEVEL,
   REFUSE,
   RELEASE_REPLY,
+  SEAL,
   SESSION_OPEN,
   SWAP,
   TAKE_REPLY,
@@ -106,6 +107,7 @@ export {
   RANDOM_KEY,
   SHARD_KEYS,
   SLOT_KEYS,
+  SLOT_STATS,
 } from "./key-reads.ts";
 export type { KeyWatch } from "./key-watch.ts";
 export { KeylessStateMachine } from "./keyless-state-machine.ts";
@@ -119,6 +121,8 @@ export {
   TRANSFER_STEP_CODEC,
   type TransferStep,
 } from "./moves/format.ts";
+export { SEAL_CODEC } from "./moves/seal.ts";
+export { decodeSlotStats, encodeSlotStats, type SlotStats } from "./moves/slot-stats.ts";
 export type { SlotSource } from "./moves/source.ts";
 export { newShardRows } from "./new-shard.ts";
 export { isClientCommand, isFromCoordinator, isKeyRead, isSlotRead, Opcode } from "./opcodes.ts";

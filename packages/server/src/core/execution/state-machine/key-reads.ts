@@ -52,7 +52,10 @@ export const KEY_WAIT: CommandSpec = read("keys.wait", Opcode.keyWait);
 /** Returns the next chunk of a transfer of slots (`moves/format.ts`). The coordinator sends it. */
 export const EXPORT_ROWS: CommandSpec = read("slots.export", Opcode.exportRows);
 
-const KEY_READS = [EXPORT_ROWS, KEY_PAGE, SHARD_KEYS, SLOT_KEYS, RANDOM_KEY, KEY_WAIT] as const;
+/** Returns the statistics (`moves/slot-stats.ts`) of the slots from the request's slot up to `encodeLastSlot`. */
+export const SLOT_STATS: CommandSpec = { ...read("slots.stats", Opcode.slotStats), level: 3 };
+
+const KEY_READS = [SLOT_STATS, EXPORT_ROWS, KEY_PAGE, SHARD_KEYS, SLOT_KEYS, RANDOM_KEY, KEY_WAIT] as const;
 
 /** Finds one of the reads above by its opcode. */
 export const keyReadOf = (opcode: number): CommandSpec | undefined => KEY_READS.find((spec) => spec.opcode === opcode);
@@ -113,6 +116,7 @@ export function decodeKeyPageRequest(args: readonly Uint8Array[]): KeyPageReques
 
 /** Whether the arguments are valid for the read. */
 export function keyReadFits(spec: CommandSpec, args: readonly Uint8Array[]): boolean {
+  if (spec === SLOT_STATS) return args.length === 1 && args[0]?.length === 2;
   if (spec === KEY_WAIT) return keyWaitFits(args);
   if (spec === SLOT_KEYS && args.length === 1) return args[0]?.length === 2;
   if (spec === EXPORT_ROWS)

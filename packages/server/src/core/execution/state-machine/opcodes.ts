@@ -59,6 +59,8 @@ export const ShardOpcode = {
   importRows: 0xff36,
   /** The same for rows that need more disk space. */
   importRowsGrowing: 0xff37,
+  /** Makes an empty shard refuse imports so that it can be removed, or ends that. */
+  seal: 0xff39,
 } as const;
 
 export type ShardOperation = keyof typeof ShardOpcode;
@@ -88,12 +90,13 @@ const OtherOpcode = {
   randomKey: 0xff14,
   keyWait: 0xff15,
   exportRows: 0xff16,
+  slotStats: 0xff17,
 } as const;
 
 export const Opcode: typeof ShardOpcode & typeof OtherOpcode = { ...ShardOpcode, ...OtherOpcode };
 
 /** Whether the opcode is one of the reads in `key-reads.ts`. */
-export const isKeyRead = (opcode: number): boolean => opcode >= Opcode.keyPage && opcode <= Opcode.exportRows;
+export const isKeyRead = (opcode: number): boolean => opcode >= Opcode.keyPage && opcode <= Opcode.slotStats;
 
 export const isClientCommand = (opcode: number): boolean => opcode < FIRST_INTERNAL_OPCODE;
 

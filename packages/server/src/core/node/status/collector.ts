@@ -1,4 +1,5 @@
 import { DATABASES, type DurationHistogram, type GroupId, LEVEL_3, META_GROUP, type NodeId } from "../../base/index.ts";
+import type { Env } from "../../env/index.ts";
 import { ShardStateMachine } from "../../execution/state-machine/index.ts";
 import type { RaftCore } from "../../raft/index.ts";
 import { allShardsOf, coordinatorOf, type NodeInfo } from "../../replication/cluster/index.ts";
@@ -23,8 +24,10 @@ import type {
   Problem,
   ReplicaState,
   ReplicationOffsets,
+  ShardUsage,
   StatusModel,
 } from "./model.ts";
+import { MoveTimer } from "./move-timer.ts";
 import { findProblems } from "./problems.ts";
 
 /** The durations of a kind of work that can delay requests, with the event name under which LATENCY reports it. */
@@ -43,7 +46,8 @@ interface CollectorDependencies {
   readonly host: ReplicaHost;
   readonly reconciler: ReplicaReconciler;
   readonly loop: EventLoop;
-  readonly coordinator: Pick<Coordinator, "counts">;
+  readonly coordinator: Pick<Coordinator, "counts" | "transfer">;
+  readonly env: Pick<Env, "monotonicMs">;
 }
 
 /** Builds the status model on demand from the node's components. Nothing here runs on the path of a request. */
@@ -56,12 +60,19 @@ export class StatusCollector {
   readonly #self: NodeInfo;
   readonly #deps: CollectorDependencies;
   readonly #lockTimer: LockTimer;
+  readonly #moveTimer: MoveTimer;
   #latencySources: readonly LatencySource[] | undefined;
 
   constructor(self: NodeInfo, deps: CollectorDependencies) {
     this.#self = self;
     this.#deps = deps;
     this.#lockTimer = new LockTimer(deps.replicas);
+    const leadsCoordinator = (): boolean => {
+      const group = coordinatorOf(deps.map.current);
+      return group !== undefined && deps.replicas.get(group)?.leads === true;
+    };
+    this.#moveTimer = new MoveTimer({ ...deps, leadsCoordinator });
+    deps.loop.onTick((nowMs) => void this.#moveTimer.tick(nowMs));
     deps.loop.onTick((nowMs) => void this.#lockTimer.tick(nowMs));
   }
 
@@ -105,6 +116,7 @@ export class StatusCollector {
       iterations: this.#deps.loop.iterations,
       requests: requests.counts,
       coordinator: this.#deps.coordinator.counts,
+      move: this.#moveTimer.state,
       atomicReads: this.atomicReads,
       wal: log.stats,
       walRetainedBytes: log.retainedBytes,
@@ -117,6 +129,7 @@ export class StatusCollector {
       keysByDatabase: (scope) => this.#keysByDatabase(scope),
       averageExpiryMs: () => store.averageExpiryMs,
       replicationOffsets: () => this.#replicationOffsets(),
+      measureShards: (done) => this.#measureShards(done),
     };
   }
 
@@ -159,6 +172,26 @@ export class StatusCollector {
   #shardsLed(): Replica[] {
     const { map, replicas } = this.#deps;
     return map.current.shards.flatMap(({ group }) => replicas.get(group) ?? []).filter(({ leads }) => leads);
+  }
+
+  #measureShards(done: (shards: readonly ShardUsage[]) => void): void {
+    const { env, map, replicas, store, host } = this.#deps;
+    const ranges = map.current.shards.flatMap(({ group, slots }) => {
+      const replica = replicas.get(group);
+      return replica?.leads === true ? slots.map((range) => ({ ...range, group, keyspace: replica.keyspace })) : [];
+    });
+    store.sizes.measure(ranges, (sizes) => {
+      const shards = new Map<GroupId, ShardUsage>();
+      for (const [at, range] of ranges.entries()) {
+        const { bytes = 0, commandsPerSecond = 0 } = shards.get(range.group) ?? {};
+        shards.set(range.group, {
+          group: range.group,
+          bytes: bytes + (sizes[at] as number),
+          commandsPerSecond: commandsPerSecond + host.slotLoad.commandsPerSecond(range, env.monotonicMs()),
+        });
+      }
+      done([...shards.values()]);
+    });
   }
 
   #keysByDatabase(scope: "led" | "cluster"): KeyCounts[] {

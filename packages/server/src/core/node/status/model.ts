@@ -1,4 +1,4 @@
-import type { DurationHistogram, GroupId, Index, Level, NodeId, ReplicaId, Term } from "../../base/index.ts";
+import type { DurationHistogram, GroupId, Index, Level, NodeId, ReplicaId, SlotRange, Term } from "../../base/index.ts";
 import type { KeyspaceStatistics } from "../../execution/state-machine/index.ts";
 import type { Role } from "../../raft/index.ts";
 import type { ClusterMap, NodeLevels } from "../../replication/cluster/index.ts";
@@ -50,6 +50,8 @@ export interface NodeObservations {
   readonly requests: RequestCounts;
   /** The work that this node has done while it was the coordinator. */
   readonly coordinator: Readonly<CoordinatorCounts>;
+  /** Undefined unless this node coordinates a move of slots. */
+  readonly move: MoveState | undefined;
   readonly atomicReads: Readonly<AtomicReadCounts>;
   readonly wal: LogStats;
   readonly walRetainedBytes: number;
@@ -70,6 +72,28 @@ export interface NodeObservations {
   /** Estimates the average expiry time of the keys that have a TTL. Returns undefined if there are none. */
   averageExpiryMs(): number | undefined;
   replicationOffsets(): ReplicationOffsets;
+  /** Measures the shards that this node leads. This takes a pass over the memtable, and a request to the engine. */
+  measureShards(done: (shards: readonly ShardUsage[]) => void): void;
+}
+
+/** The names of these fields are public. */
+export interface ShardUsage {
+  readonly group: GroupId;
+  /** An estimate for one replica, which includes overwritten and deleted values until they are compacted. */
+  readonly bytes: number;
+  readonly commandsPerSecond: number;
+}
+
+/** The names of these fields are public. */
+export interface MoveState {
+  /** Without a source, the destination is deleting rows of slots that it does not own. */
+  readonly transfer:
+    | (SlotRange & { readonly source: GroupId | undefined; readonly destination: GroupId; readonly bytes: number })
+    | undefined;
+  /** For how long nothing has been copied or deleted, although the rate limit allowed it. */
+  readonly stalledMs: number;
+  /** The transfers that have failed since the last handover. */
+  readonly failures: number;
 }
 
 /** The reads of several shards that this node's clients have sent and that began without the coordinator. */
@@ -144,6 +168,7 @@ export interface Problem {
     | "catching-up"
     | "behind"
     | "batch-stuck"
+    | "move-stuck"
     | "node-unreachable"
     | "clock-off"
     | "disk-full"

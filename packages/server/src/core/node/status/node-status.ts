@@ -1,6 +1,6 @@
 import type { NodeId } from "../../base/index.ts";
 import type { NodeLevels } from "../../replication/cluster/index.ts";
-import type { GroupStatus, Problem, ReplicaState, StatusModel } from "./model.ts";
+import type { GroupStatus, MoveState, Problem, ReplicaState, StatusModel } from "./model.ts";
 
 /**
  * The public, serializable form of the status model. `/status` and embedded nodes return it, and `sherd status` reads
@@ -18,6 +18,8 @@ export interface NodeStatus {
   readonly numbers: Readonly<Record<string, number>>;
   /** The reasons why the node is not ready, and any other abnormal conditions. */
   readonly problems: readonly Problem[];
+  /** Only the node that coordinates a move of slots has this. */
+  readonly move?: MoveState;
 }
 
 export function toNodeStatus(model: StatusModel): NodeStatus {
@@ -31,6 +33,7 @@ export function toNodeStatus(model: StatusModel): NodeStatus {
     peers: model.peers.map(({ node, up }) => ({ node, up })),
     numbers: statusNumbers(model),
     problems: model.problems,
+    ...(model.move !== undefined && { move: model.move }),
   };
 }
 

@@ -14,6 +14,10 @@ const DISK_LOW_BYTES = 1_024 * MIB;
 /** A cross-shard batch holds its locks for milliseconds, and for a few seconds if it is huge or a leader changes. */
 const BATCH_STUCK_MS = 10_000;
 
+/** A move is stuck if it has stalled for longer than a few elections take, or has had to start again this often. */
+const MOVE_STUCK_MS = 30_000;
+const MOVE_FAILURES_MAX = 10;
+
 /** The maximum number of shards or nodes that one problem names. The rest are only counted. */
 const NAMED_MAX = 8;
 
@@ -52,7 +56,7 @@ export function findProblems(node: NodeObservations): Problem[] {
       add("replica-damaged", false, `${what}; it ${rebuildOutlook(node, replica)}: ${damaged}`);
     }
   }
-  problems.push(...lagProblems(node), ...stuckBatchProblems(node));
+  problems.push(...lagProblems(node), ...stuckBatchProblems(node), ...stuckMoveProblems(node));
   const unreachable = node.peers.filter(({ up }) => !up).map(({ name }) => name);
   if (unreachable.length > 0) add("node-unreachable", false, `not connected to ${listed(unreachable)}`);
   if (node.clock.isSkewed) {
@@ -98,6 +102,20 @@ function stuckBatchProblems({ map, replicas, leaderlessGroups }: NodeObservation
     : "check that the coordinator's leader can reach this node, and see its diagnostic log";
   const text = `a cross-shard transaction has locked keys in ${shards} for ${seconds} s, so commands on them wait or fail: ${advice}`;
   return [{ kind: "batch-stuck", unready: false, text }];
+}
+
+function stuckMoveProblems({ map, move, leaderlessGroups }: NodeObservations): Problem[] {
+  if (move === undefined || (move.stalledMs < MOVE_STUCK_MS && move.failures < MOVE_FAILURES_MAX)) return [];
+  const what =
+    move.stalledMs < MOVE_STUCK_MS
+      ? `has had to start again ${move.failures} times`
+      : `has made no progress for ${Math.floor(move.stalledMs / 1_000)} s`;
+  const advice =
+    leaderlessGroups.length > 0
+      ? `start a majority of the replicas of ${describeGroups(map, leaderlessGroups)}`
+      : "check for a full disk, for frequent elections, flushes or SWAPDB, and see this node's diagnostic log";
+  const text = `the move of slots ${what}: ${advice}. \`sherd cluster reshard --cancel\` ends the move`;
+  return [{ kind: "move-stuck", unready: false, text }];
 }
 
 /**

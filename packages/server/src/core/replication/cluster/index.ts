@@ -43,6 +43,7 @@ export {
   encodeMembersChange,
   hostsOf,
   isRemoved,
+  isShardRemoved,
   isSuccessorOf,
   type MembersChange,
   membershipOf,
@@ -64,7 +65,7 @@ export {
   undrainNode,
 } from "./operators.ts";
 export { movesTo, planReshard, RESHARD_BYTES_PER_SECOND, type ReshardOrder, type SlotMove } from "./reshard.ts";
-export { SavedMap } from "./saved-map.ts";
+export { SAVED_MAP_FILE, SavedMap } from "./saved-map.ts";
 export { type ClusterSettings, clusterSettingsOf, NEW_CLUSTER_SETTINGS } from "./settings.ts";
 export { slotCountOf } from "./slot-balance.ts";
 export * from "./types.ts";

@@ -1,4 +1,4 @@
-import { groupId, LEVEL_3, type NodeId, replicaId, utf8Bytes } from "../../base/index.ts";
+import { type GroupId, groupId, LEVEL_3, type NodeId, replicaId, utf8Bytes } from "../../base/index.ts";
 import { type CommandSpec, defineInternalCommand, NO_KEYS } from "../../execution/commands/index.ts";
 import { Opcode } from "../../execution/state-machine/index.ts";
 import { fromJson } from "./json.ts";
@@ -29,6 +29,8 @@ export interface MapEdit {
   readonly newShard?: NewShard;
   /** The same for several shards, none of which is the coordinator. `reshard` may already name them. */
   readonly newShards?: readonly NewShard["nodes"][];
+  /** Removes a shard without slots, which must have been sealed at the expected version. An edit with this does nothing else. */
+  readonly removeShard?: GroupId;
   /** Replaces the values of these settings, and keeps the others. */
   readonly settings?: Partial<ClusterSettings>;
 }
@@ -81,6 +83,7 @@ export function editMap(map: ClusterMap, edit: MapEdit, version: number): Cluste
     return changed === map ? map : { ...changed, version };
   }
   if (expected !== map.version) return map;
+  if (edit.removeShard !== undefined) return withoutShard(map, edit.removeShard, version);
   const added = [
     ...(newShard === undefined ? [] : [newShard]),
     ...newShards.map((nodes) => ({ nodes, isCoordinator: false })),
@@ -119,6 +122,15 @@ function withShards(map: ClusterMap, added: readonly NewShard[], version: number
     // The new version rejects membership changes that were planned without these shards and would reuse their replica ids.
     membership: map.membership && { ...map.membership, version, nextReplica },
   };
+}
+
+function withoutShard(map: ClusterMap, removed: GroupId, version: number): ClusterMap {
+  const slotlessShards = map.slotlessShards?.filter(({ group }) => group !== removed);
+  const isNeeded = removed === map.coordinator || map.reshard?.target.some(({ group }) => group === removed) === true;
+  if (isNeeded || slotlessShards?.length === map.slotlessShards?.length) return map;
+  const { nextReplica, version: membershipVersion } = membershipOf(map);
+  const lastRemoval = { lastGroup: lastGroupOf(map), lastReplica: nextReplica - 1, membershipVersion };
+  return { ...map, version, slotlessShards, lastRemoval };
 }
 
 export const encodeMapEdit = (edit: MapEdit): Uint8Array => utf8Bytes(JSON.stringify(edit));

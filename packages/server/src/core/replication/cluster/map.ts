@@ -34,6 +34,7 @@ export function encodeMap(map: ClusterMap): Uint8Array {
       layout: map.layout,
       firstLayout: map.firstLayout,
       reshard: map.reshard,
+      lastRemoval: map.lastRemoval,
       coordinator: map.coordinator,
       settings: map.settings,
     }),
@@ -77,7 +78,15 @@ export function decodeMap(bytes: Uint8Array, where: string): ClusterMap {
     shards: plain.shards,
     users,
     membership,
-    ...(format === FORMAT_EDITED && { slotlessShards, coordinator, settings, layout, firstLayout, reshard }),
+    ...(format === FORMAT_EDITED && {
+      slotlessShards,
+      coordinator,
+      settings,
+      layout,
+      firstLayout,
+      reshard,
+      lastRemoval: plain.lastRemoval,
+    }),
   };
 }
 

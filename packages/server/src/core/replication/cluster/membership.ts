@@ -48,11 +48,14 @@ export interface MembersChange {
 /** Returns the map's membership. If the membership was never changed, derives it from the placement. */
 export function membershipOf(map: ClusterMap): Membership {
   if (map.membership !== undefined) return map.membership;
-  let last = 0;
+  let last = map.lastRemoval?.lastReplica ?? 0;
   for (const { replicas } of placementsOf(map)) for (const { replica } of replicas) last = Math.max(last, replica);
   const copies = Math.max(1, ...map.shards.map(({ replicas }) => replicas.length));
   return {
-    version: Math.max(0, ...allShardsOf(map).map(({ creation }) => creation?.version ?? 0)),
+    version: Math.max(
+      map.lastRemoval?.membershipVersion ?? 0,
+      ...allShardsOf(map).map(({ creation }) => creation?.version ?? 0),
+    ),
     firstId: map.clusterId,
     copies,
     nextReplica: last + 1,
@@ -87,7 +90,12 @@ export function placementsOf(map: ClusterMap): Placement[] {
 }
 
 /** The highest group id that has been assigned. */
-export const lastGroupOf = (map: ClusterMap): number => Math.max(...placementsOf(map).map(({ group }) => group));
+export const lastGroupOf = (map: ClusterMap): number =>
+  Math.max(map.lastRemoval?.lastGroup ?? 0, ...placementsOf(map).map(({ group }) => group));
+
+/** True if the shard has existed and was removed. A group that is newer than the map is unknown, but not removed. */
+export const isShardRemoved = (map: ClusterMap, group: GroupId): boolean =>
+  group !== META_GROUP && group <= (map.lastRemoval?.lastGroup ?? 0) && shardInfoOf(map, group) === undefined;
 
 /** The nodes that host a replica or are assigned one. No quorum depends on any other node. */
 export const hostsOf = (map: ClusterMap): ReadonlySet<NodeId> =>
@@ -183,8 +191,9 @@ const isNamed = (one: object): boolean => "id" in one && "name" in one && "addre
 const isPlacement = (one: object): boolean =>
   "group" in one && "replicas" in one && isListOf(one.replicas, (replica) => "replica" in replica && "node" in replica);
 
-/** True if the map lists the replica as removed, or assigns a newer replica of the same group to the node. */
+/** True if the map lists the replica or its shard as removed, or assigns a newer replica of the same group to the node. */
 export function isRemoved(map: ClusterMap, node: NodeId, group: GroupId, replica: ReplicaId): boolean {
+  if (isShardRemoved(map, group)) return true;
   if (map.membership === undefined) return false;
   if (map.membership.removed.includes(replica)) return true;
   return membersOf(map, group).some((other) => other.node === node && other.replica > replica);

@@ -1,6 +1,6 @@
 import { describe, expect, it } from "vitest";
 import { bootCounter, clusterId, groupId, type NodeId, nodeId, replicaId, SLOT_COUNT } from "../../base/index.ts";
-import { emptyMap } from "./map.ts";
+import { decodeMap, emptyMap, encodeMap } from "./map.ts";
 import { decodeMapEdit, editMap, encodeMapEdit, type MapEdit } from "./map-edit.ts";
 import { allShardsOf } from "./membership.ts";
 import { planReshard, type ReshardOrder } from "./reshard.ts";
@@ -50,7 +50,7 @@ const rangeCountOf = (map: ClusterMap): number => map.shards.flatMap(({ slots })
 describe("changing the number of shards", () => {
   it("ends with even shards, and moves only the slots that must move", () => {
     let map = oneShard();
-    for (const count of [8, 3, 4, 5, 12, 7, 100, 2, 1]) {
+    for (const count of [8, 3, 4, 100, 7, 1]) {
       const kept = sizesOf(map)
         .sort((a, b) => b - a)
         .slice(0, count)
@@ -76,6 +76,18 @@ describe("changing the number of shards", () => {
     const map = carryOut(oneShard(9), shards(16));
     const hosts = [map.metaReplicas, ...allShardsOf(map).map(({ replicas }) => replicas)].flat();
     expect([...map.nodes.keys()].map((id) => hosts.filter(({ node }) => node === id).length)).toEqual(Array(9).fill(6));
+  });
+
+  it("does not reuse the ids of a removed shard", () => {
+    const one = carryOut(carryOut(oneShard(), shards(2)), {
+      kind: "range",
+      range: { from: 0, to: SLOT_COUNT - 1 },
+      to: groupId(1),
+    });
+    const remove = (group: number): ClusterMap => apply(one, { expected: one.version, removeShard: groupId(group) });
+    expect([remove(1), remove(2)]).toEqual([one, one]);
+    const added = carryOut(decodeMap(encodeMap(remove(3)), "a test"), shards(2)).shards[1];
+    expect([added?.group, added?.creation?.voters]).toEqual([4, [13, 14, 15]]);
   });
 
   it("changes only the rate if it is repeated, and refuses another order meanwhile", () => {

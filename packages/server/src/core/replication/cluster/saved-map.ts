@@ -2,7 +2,7 @@ import type { Disk } from "../../env/index.ts";
 import { decodeMap, encodeMap } from "./map.ts";
 import type { ClusterMap } from "./types.ts";
 
-const FILE = "map";
+export const SAVED_MAP_FILE = "map";
 
 /**
  * Stores the latest known cluster map in the data directory. Without it, a node that has no replica of the meta group
@@ -19,8 +19,9 @@ export class SavedMap {
    */
   constructor(disk: Pick<Disk, "readFile" | "writeFile">) {
     this.#disk = disk;
-    const bytes = disk.readFile(FILE);
-    this.#saved = bytes === undefined ? undefined : decodeMap(bytes, `the file ${FILE} of the data directory`);
+    const bytes = disk.readFile(SAVED_MAP_FILE);
+    this.#saved =
+      bytes === undefined ? undefined : decodeMap(bytes, `the file ${SAVED_MAP_FILE} of the data directory`);
   }
 
   /** Returns the map to start from: the saved map if there is one, otherwise the plan. */
@@ -32,7 +33,7 @@ export class SavedMap {
   onMap(map: ClusterMap): void {
     if (map.membership === undefined && map.slotlessShards === undefined) return;
     if (map.version <= (this.#saved?.version ?? 0)) return;
-    this.#disk.writeFile(FILE, encodeMap(map));
+    this.#disk.writeFile(SAVED_MAP_FILE, encodeMap(map));
     this.#saved = map;
   }
 }

@@ -63,6 +63,14 @@ export interface ReshardPlan {
   readonly slots?: number | undefined;
 }
 
+/** The counters at the removal of a shard, which would otherwise be derived from the shards that are left. */
+export interface ShardRemoval {
+  /** Every group up to this id that the map does not list has been removed. */
+  readonly lastGroup: number;
+  readonly lastReplica: number;
+  readonly membershipVersion: number;
+}
+
 export interface ShardInfo {
   readonly group: GroupId;
   readonly slots: readonly SlotRange[];
@@ -159,6 +167,8 @@ export interface ClusterMap {
   readonly layout?: readonly OwnedSlots[] | undefined;
   readonly firstLayout?: readonly SlotAssignment[] | undefined;
   readonly reshard?: ReshardPlan | undefined;
+  /** Undefined until a shard has been removed. */
+  readonly lastRemoval?: ShardRemoval | undefined;
   /** Stays the same object until the users change. Undefined if no user was ever configured. */
   readonly users?: UserList | undefined;
   /** Undefined until the first membership change. */

@@ -134,6 +134,7 @@ export class Applier {
     const { group } = this.#replica;
     // The batch is looked up only once, when the entry begins.
     if (this.#currentIndex !== entry.index) this.#batch = this.#batchAt(entry);
+    if (this.#batch !== undefined) this.#batch.load = this.#node.slotLoad;
     this.#currentIndex = entry.index;
     if (entry.kind !== EntryKind.normal) {
       // The index and the configuration must change atomically. A crash in between would repeat or skip the change.

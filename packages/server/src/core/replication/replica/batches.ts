@@ -2,6 +2,7 @@ import { ENTRY_COST_MAX, type Index, LEVEL_3, type Level, type Term } from "../.
 import type { Env } from "../../env/index.ts";
 import { growthOf, type Reply } from "../../execution/commands/index.ts";
 import { EntryDecoder, EntryEncoder, originAt, type ReplySink } from "../../execution/state-machine/index.ts";
+import type { SlotLoad } from "./slot-load.ts";
 import type { Request, Rerouted } from "./types.ts";
 
 const KIB = 1024;
@@ -36,6 +37,8 @@ export class Batch implements ReplySink {
   /** The position in the log. It is 0 until the Raft core has accepted the proposal. */
   index: Index = 0 as Index;
   term: Term = 0 as Term;
+  /** Counts the replies. It is set when the entry is applied. */
+  load: SlotLoad | undefined = undefined;
   #isCompleted = false;
   /** How many requests have received their replies while the entry is being applied. */
   #replied = 0;
@@ -63,7 +66,10 @@ export class Batch implements ReplySink {
   reply(position: number, reply: Reply): void {
     if (this.#isCompleted) return;
     this.#replied = position + 1;
-    this.requests[position]?.complete(reply);
+    const request = this.requests[position];
+    if (request === undefined) return;
+    this.load?.countReply(request, reply);
+    request.complete(reply);
   }
 
   /**

@@ -18,4 +18,5 @@
  */
 export { positionWithoutRows, type RecoveryPlan, recoverGroup } from "./recover.ts";
 export { type HostingNode, Replica } from "./replica.ts";
+export { SlotLoad } from "./slot-load.ts";
 export type { Request, Rerouted, TransferHolder } from "./types.ts";

@@ -24,6 +24,7 @@ import {
   type KeyPageRequest,
   RANDOM_KEY,
   SHARD_KEYS,
+  SLOT_STATS,
   type StateMachine,
   TRANSFER_STEP_CODEC,
 } from "../../execution/state-machine/index.ts";
@@ -31,6 +32,7 @@ import type { Database, FoundKey, KeyCursor, KeyPage, Keyspace } from "../../sto
 import { BlockedClients } from "./blocked-clients.ts";
 import { ScanCursors } from "./scan-cursors.ts";
 import { SlotExports } from "./slot-export.ts";
+import { readSlotStats } from "./slot-stats.ts";
 import type { NodeServices, Request } from "./types.ts";
 
 /** The pattern matching steps that one read may take. A pathological pattern ends the page early. */
@@ -83,6 +85,10 @@ export class KeyReads {
   read({ spec, slot: at }: Request, args: readonly Uint8Array[], clockMs: number, done: Done): void {
     if (spec === EXPORT_ROWS)
       return this.exports.next(TRANSFER_STEP_CODEC.decode(args[0] as Uint8Array), (reply) => done(reply, false));
+    if (spec === SLOT_STATS) {
+      const range = { from: hashSlotOf(at), to: Math.min(SLOT_COUNT - 1, decodeLastSlot(args[0] as Uint8Array)) };
+      return readSlotStats(this.#node, this.#replica, range, (reply) => done(reply, false));
+    }
     if (spec === KEY_WAIT) return this.waits.add(at, args, (reply) => done(reply, false));
     const { stateMachine } = this.#replica;
     const { logTimeMs } = stateMachine.applied;

@@ -275,6 +275,7 @@ export class ReadServer {
     if (reply === NOT_RESIDENT) this.#fetch(new PendingRead(this, read, stale, seed));
     else {
       stateMachine.reads.commit();
+      if (!stale) this.#node.slotLoad.countReply(request, reply);
       request.complete(reply);
     }
     return true;
@@ -340,6 +341,7 @@ export class ReadServer {
       if (this.#changedSince(serving, since)) request.retried?.();
       stateMachine.reads.commit();
       release(serving);
+      if (!serving.stale) this.#node.slotLoad.countReply(request, reply);
       request.complete(reply);
     }
     return true;

@@ -70,11 +70,13 @@ export class ReplicaRequests {
   }
 
   submitWrite(request: Request, args: readonly Uint8Array[]): void {
+    this.#node.slotLoad.countRequest(request, args);
     this.proposals.add(request, args, this.#node.env, this.#replica.stateMachine.level);
     this.#replica.wake();
   }
 
   submitRead(request: Request, args: readonly Uint8Array[], arrivedMs: number): void {
+    this.#node.slotLoad.countRequest(request, args);
     this.#reads.add(request, args, arrivedMs);
     this.#replica.wake();
   }

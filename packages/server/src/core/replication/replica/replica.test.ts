@@ -23,6 +23,7 @@ import { type Keyspace, type KeyspaceOwner } from "../../storage/store/index.ts"
 import { ENTRY_BYTES_TARGET } from "./batches.ts";
 import { type HostingNode, Replica } from "./replica.ts";
 import { REPLICA_PENDING_BYTES_MAX, REPLICA_PENDING_READS_MAX } from "./replica-requests.ts";
+import { SlotLoad } from "./slot-load.ts";
 import type { Request, Rerouted } from "./types.ts";
 
 const SET = commandByName(latin1Bytes("set")) as CommandSpec;
@@ -95,6 +96,7 @@ class World {
       log: { pin: () => {}, release: () => {} },
       store: { full: false, appliedFor: () => undefined },
       largeRequests: LARGE_REQUEST_LIMITS,
+      slotLoad: new SlotLoad(),
       admission: new AdmissionControl({
         env: { monotonicMs: () => this.nowMs, requestIteration: () => {} },
         store: { memtableBytes: 0, flush: (done) => done() },

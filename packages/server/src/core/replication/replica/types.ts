@@ -15,6 +15,7 @@ import type { CommandOrigin, StateMachine } from "../../execution/state-machine/
 import type { RaftCore } from "../../raft/index.ts";
 import type { Keyspace, Store } from "../../storage/store/index.ts";
 import type { Log } from "../../storage/wal/index.ts";
+import type { SlotLoad } from "./slot-load.ts";
 
 /** One command of a client while the node handles it. */
 export interface Request {
@@ -77,6 +78,7 @@ export interface NodeServices {
   /** Admission control for expensive work. */
   readonly admission: AdmissionControl;
   readonly largeRequests: LargeRequestLimits;
+  readonly slotLoad: SlotLoad;
   /** Expired keys are deleted in the background, even if no command accesses them. */
   readonly activeExpiry: boolean;
   /**

@@ -9,6 +9,7 @@
  *
  * It does not: handle connections. CLIENT, HELLO and the other commands that change or list them are in `connection/`.
  */
+
 import type { NodeHandlers } from "../../execution/commands/index.ts";
 import { aclHandlers } from "./acl.ts";
 import { clusterHandlers } from "./cluster.ts";

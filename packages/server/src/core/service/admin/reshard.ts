@@ -1,4 +1,4 @@
-import { groupId, latin1 } from "../../base/index.ts";
+import { groupId, latin1, SLOT_COUNT } from "../../base/index.ts";
 import {
   AsyncReply,
   array,
@@ -13,6 +13,7 @@ import {
 } from "../../execution/commands/index.ts";
 import type { NodeApi } from "../../node/index.ts";
 import type { ReshardOrder, SlotMove } from "../../replication/cluster/index.ts";
+import { ALL_SLOTS, collectSlotStats, type StatsBySlot } from "../keyspace/index.ts";
 
 /** At a lower rate, the pause after one chunk would look like a failure. */
 const BYTES_PER_SECOND_MIN = 64 * 1024;
@@ -52,7 +53,44 @@ function start(node: NodeApi, order: ReshardOrder, rest: readonly Uint8Array[]):
   const options = parseOptions(rest);
   if ("type" in options) return options;
   const later = new AsyncReply();
+  submit(node, order, options, later);
+  return later;
+}
+
+function submit(node: NodeApi, order: ReshardOrder, options: Options, later: AsyncReply): void {
   node.reshard({ order, ...options }, (reply, moves) => later.complete(reply === OK ? movesReply(moves) : reply));
+}
+
+/** What a rebalance can even out. Below `totalMin` for the whole cluster, the differences between slots are mostly noise. */
+const MEASURES = {
+  bytes: { field: "diskBytes", totalMin: 1024 * 1024 },
+  load: { field: "commandsPerMinute", totalMin: 600 },
+} as const;
+type Measure = (typeof MEASURES)[keyof typeof MEASURES];
+/** All slots share this weight equally, besides 1 for each measure, because an empty slot may get keys later. */
+const EVEN_WEIGHT = 0.05;
+
+/** A slot weighs the sum of its shares of the measures. */
+function weightsOf(slots: StatsBySlot, measures: readonly Measure[]): Float64Array {
+  const weights = new Float64Array(SLOT_COUNT).fill(EVEN_WEIGHT / SLOT_COUNT);
+  for (const { field, totalMin } of measures) {
+    const total = slots.reduce((sum, [, stats]) => sum + stats[field], 0);
+    if (total >= totalMin) for (const [slot, stats] of slots) (weights[slot] as number) += stats[field] / total;
+  }
+  return weights;
+}
+
+function rebalance(node: NodeApi, args: readonly Uint8Array[]): Reply | AsyncReply {
+  const [first, by] = args.slice(0, 2).map(word);
+  const hasMeasure = first === "by" && (by === "bytes" || by === "load");
+  const options = parseOptions(args.slice(hasMeasure ? 2 : 0));
+  if ("type" in options) return options;
+  const measures = hasMeasure ? [MEASURES[by]] : Object.values(MEASURES);
+  const later = new AsyncReply();
+  collectSlotStats(node, false, ALL_SLOTS, (slots) => {
+    if ("type" in slots) later.complete(slots);
+    else submit(node, { kind: "rebalance", weights: weightsOf(slots, measures) }, options, later);
+  });
   return later;
 }
 
@@ -68,6 +106,7 @@ export const reshardHandlers = (node: NodeApi): NodeHandlers<unknown> => ({
     if (from === undefined || to === undefined || group === undefined || group >= 2 ** 32) return NOT_A_NUMBER;
     return start(node, { kind: "range", range: { from, to }, to: groupId(group) }, args.slice(3));
   },
+  "cluster|rebalance": (args) => rebalance(node, args),
   "cluster|reshard": ([shards, ...rest]) => {
     const count = numberOf(shards);
     return count === undefined ? NOT_A_NUMBER : start(node, { kind: "shards", count }, rest);

@@ -19,6 +19,7 @@ import { scan } from "./scan.ts";
 import { scriptHandlers } from "./scripts.ts";
 import { ShardOperations } from "./shard-operations.ts";
 import { errorAmong, type KeyspaceClient, sendToShard, sendToShards, shardsOf, slotsToRead } from "./shards.ts";
+import { slotStatsHandlers } from "./slot-stats.ts";
 
 /** RANDOMKEY returns nil after this many shards have turned out to hold only expired keys. */
 const RANDOM_KEY_SHARDS_MAX = 16;
@@ -141,6 +142,7 @@ export function keyspaceHandlers(
     keys: (args, client) => keys.run(args, client),
     randomkey: (_, client) => randomKey(client, node, randomBytes),
     ...scriptHandlers(node),
+    ...slotStatsHandlers(node),
     swapdb: (args, client) => swap(args, client, node, operations),
     scan: (args, client) => scan(args, client, node, uptimeMs),
   };

@@ -19,3 +19,4 @@ export { failureOf } from "./failure.ts";
 export { keyspaceHandlers } from "./handlers.ts";
 export { checkScriptFlush } from "./scripts.ts";
 export { type KeyScope, type KeyspaceClient, sendToShard, sendToShards, shardsOf, slotsFor } from "./shards.ts";
+export { ALL_SLOTS, collectSlotStats, type StatsBySlot } from "./slot-stats.ts";

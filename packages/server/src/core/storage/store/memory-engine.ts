@@ -1,5 +1,13 @@
 import { assert, latin1, latin1Bytes } from "../../base/index.ts";
-import type { Engine, EngineBatch, EngineSnapshot, EngineWatcher, RangeOptions, RangeResult } from "../../env/index.ts";
+import type {
+  Engine,
+  EngineBatch,
+  EngineSnapshot,
+  EngineWatcher,
+  KeyBounds,
+  RangeOptions,
+  RangeResult,
+} from "../../env/index.ts";
 import { KEYSPACE_PREFIX_BYTES } from "./layout.ts";
 import { MemoryTables } from "./memory-tables.ts";
 
@@ -213,6 +221,18 @@ export class MemoryEngine implements Engine {
         open = false;
       },
     };
+  }
+
+  rangeSizes(ranges: readonly KeyBounds[], done: (bytes: readonly number[]) => void): void {
+    const names = ranges.map(({ from, to }) => [latin1(from), latin1(to)] as const);
+    this.#request(() => {
+      this.#sort();
+      return names.map(([from, to]) =>
+        this.#sorted
+          .slice(lowerBound(this.#sorted, from), lowerBound(this.#sorted, to))
+          .reduce((bytes, name) => bytes + name.length + (this.#rows.get(name)?.length ?? -name.length), 0),
+      );
+    }, done);
   }
 
   sizeBytes(done: (bytes: number) => void): void {

@@ -41,6 +41,7 @@ import { readStoreRows, readSystemRows, type StoreState } from "./opening.ts";
 import { PausedCompactions } from "./paused-compactions.ts";
 import { expiryAt } from "./rows/row-layout.ts";
 import { Rows } from "./rows/rows.ts";
+import { SlotSizes } from "./slot-sizes.ts";
 import { KeyspaceSnapshotReader } from "./snapshot-reader.ts";
 import { Stages } from "./stages.ts";
 import {
@@ -86,6 +87,7 @@ const EXPIRY_SAMPLES_MAX = 1_000;
 const KEYSPACE_ID_MAX = 0xffff_fffe;
 
 class NodeStore implements Store {
+  readonly sizes: SlotSizes;
   readonly #env: Env;
   readonly #engine: Engine;
   readonly #codec: RowCodec;
@@ -127,6 +129,7 @@ class NodeStore implements Store {
       spareBytesMax: options.flushBytes ?? FLUSH_BYTES,
       ...(options.blockWords !== undefined && { blockWords: options.blockWords }),
     });
+    this.sizes = new SlotSizes(engine, this.#rows, () => this.#keyspaces);
     this.#memtableBytesMax = options.memtableBytesMax ?? MEMTABLE_BYTES_MAX;
     this.#flushBytes = options.flushBytes ?? FLUSH_BYTES;
     this.#flushAgeMs = options.flushAgeMs ?? FLUSH_AGE_MS;

@@ -1,4 +1,13 @@
-import type { DurationHistogram, GroupId, Index, KeyspaceId, ReplicaId, SherdError, Slot } from "../../base/index.ts";
+import type {
+  DurationHistogram,
+  GroupId,
+  Index,
+  KeyspaceId,
+  ReplicaId,
+  SherdError,
+  Slot,
+  SlotRange,
+} from "../../base/index.ts";
 
 /** The type of a key's primary row. These numbers are stored on disk: never change or reuse one. */
 export const RowKind = {
@@ -326,6 +335,7 @@ export interface Stage {
 
 /** The keyspaces of all replicas on a node. */
 export interface Store {
+  readonly sizes: SlotSizeEstimator;
   /** All keyspaces that are neither staged nor dropped. */
   readonly keyspaces: readonly Keyspace[];
   /** Creates a keyspace with the given system rows. The keyspace is durable when `done` is called. */
@@ -457,4 +467,13 @@ export interface FieldExpiry {
   readonly writtenMs: number;
   /** The current expiry. */
   expiresAtMs: number;
+}
+
+export interface StoredSlots extends SlotRange {
+  readonly keyspace: Keyspace;
+}
+
+export interface SlotSizeEstimator {
+  /** Estimates the bytes in each range as `Engine.rangeSizes` does. A dropped keyspace has none. */
+  measure(ranges: readonly StoredSlots[], done: (bytes: number[]) => void): void;
 }

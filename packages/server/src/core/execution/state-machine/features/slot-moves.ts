@@ -1,12 +1,13 @@
 import { DATABASES, databaseOf, hashSlotOf, inDatabase, isInRange, mark, type SlotRange } from "../../../base/index.ts";
 import type { RowNeed } from "../../../storage/store/index.ts";
-import { bulk, errorReply, NEEDS_COORDINATOR, NOT_RESIDENT, type Reply } from "../../commands/index.ts";
+import { bulk, errorReply, NEEDS_COORDINATOR, NOT_RESIDENT, OK, type Reply } from "../../commands/index.ts";
 import type { CommandState } from "../command-state.ts";
 import type { CommandView } from "../entry.ts";
 import type { CommandGuard, ShardFeature, SystemRowWriter } from "../feature.ts";
 import { CHANGES_CODEC, type Handover } from "../moves/export-format.ts";
 import { SLOT_REPORT_CODEC, TRANSFER_STEP_CODEC, type TransferStep } from "../moves/format.ts";
 import type { SlotOwnership } from "../moves/ownership.ts";
+import { SEAL_CODEC, Seal } from "../moves/seal.ts";
 import { type SlotSource } from "../moves/source.ts";
 import { isClientCommand } from "../opcodes.ts";
 import { applyChanges } from "../two-phase/apply-changes.ts";
@@ -15,28 +16,42 @@ import { withDecoded } from "../two-phase/handler.ts";
 import { compareBatchIds } from "../two-phase/wire.ts";
 import type { SessionFeature } from "./sessions.ts";
 
+type Operation = "importRows" | "importRowsGrowing" | "seal";
+
+const NOT_SEALED = errorReply("CONFLICT", "the shard is not empty, or has seen a newer map");
 const NOT_IMPORTING = errorReply("CONFLICT", "the shard does not take part in this transfer, or no longer");
 
 /**
  * A shard's side of moving slots (docs/inside/resharding.md). Imports write only rows of slots that the shard does not
  * own, which no command can see. The owner changes only in a batch of the coordinator, on both shards together.
  */
-export class SlotMoveFeature implements ShardFeature<"importRows" | "importRowsGrowing">, CommandGuard, SlotSource {
+export class SlotMoveFeature implements ShardFeature<Operation>, CommandGuard, SlotSource {
   readonly guard: CommandGuard = this;
   readonly ownership: SlotOwnership;
+  readonly seal: Seal;
   readonly #state: CommandState;
   readonly #sessions: SessionFeature;
 
   constructor(state: CommandState, sessions: SessionFeature) {
     this.ownership = state.ownership;
+    this.seal = new Seal((name) => state.keyspace.system(name));
     this.#state = state;
     this.#sessions = sessions;
   }
 
-  readonly operations: ShardFeature<"importRows" | "importRowsGrowing">["operations"] = {
+  readonly operations: ShardFeature<Operation>["operations"] = {
     importRows: (command, place) => this.#onImport(command, place),
     importRowsGrowing: (command, place) => this.#onImport(command, place),
+    seal: ({ args }) =>
+      withDecoded(SEAL_CODEC, args[0] as Uint8Array, (wanted) =>
+        (this.isEmpty || !wanted.isSealed) && this.seal.set(wanted) ? OK : NOT_SEALED,
+      ),
   };
+
+  get isEmpty(): boolean {
+    const { owned, foreign } = this.ownership.report;
+    return owned.length === 0 && foreign.length === 0 && this.#state.participant.held === undefined;
+  }
 
   #onImport({ args }: CommandView, place: number): Reply | typeof NOT_RESIDENT {
     return withDecoded(TRANSFER_STEP_CODEC, args[0] as Uint8Array, (step) =>
@@ -58,6 +73,7 @@ export class SlotMoveFeature implements ShardFeature<"importRows" | "importRowsG
 
   save({ put }: SystemRowWriter): void {
     this.ownership.writeChanges(put);
+    this.seal.writeChanges(put);
   }
 
   // --- The destination
@@ -86,6 +102,7 @@ export class SlotMoveFeature implements ShardFeature<"importRows" | "importRowsG
   /** A copy needs an empty range, because it sends no deletions for the rows that an earlier transfer has left. */
   #mayBegin({ transfer, range, isCleanup }: TransferStep): boolean {
     const { ownership } = this;
+    if (this.seal.state.isSealed) return false;
     const isNew = compareBatchIds(transfer, ownership.transfer) > 0;
     return isNew && ownership.ownedIn(range).length === 0 && (isCleanup || !ownership.hasForeignRowsIn(range));
   }

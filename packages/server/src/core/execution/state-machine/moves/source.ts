@@ -2,10 +2,14 @@ import type { RowNeed } from "../../../storage/store/index.ts";
 import type { Handover } from "./export-format.ts";
 import type { TransferStep } from "./format.ts";
 import type { SlotOwnership } from "./ownership.ts";
+import type { Seal } from "./seal.ts";
 
 /** What a shard's leader needs of the state to export slots. */
 export interface SlotSource {
   readonly ownership: SlotOwnership;
+  readonly seal: Pick<Seal, "state">;
+  /** The shard has no slots, no rows of other slots, and no part in a batch. */
+  readonly isEmpty: boolean;
   /** The store's number of each of the clients' databases. */
   readonly databaseNumbers: readonly number[];
   /** The items in the garbage collection queues. A handover reads them all. */

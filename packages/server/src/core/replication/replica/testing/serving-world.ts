@@ -27,6 +27,7 @@ import {
 import { EntryKind } from "../../../raft/index.ts";
 import { type KeyPage, type Keyspace, NO_ROW, type Pins, type Row, type RowKey } from "../../../storage/store/index.ts";
 import { ReadServer } from "../read-server.ts";
+import { SlotLoad } from "../slot-load.ts";
 import type { NodeServices, Request, Rerouted } from "../types.ts";
 
 const SLOT = slot(7);
@@ -107,6 +108,7 @@ export class ServingWorld {
       this.statistics,
     );
     const dependencies = {
+      slotLoad: new SlotLoad(),
       env: {
         monotonicMs: () => this.iterationMs,
         wallMs: () => {

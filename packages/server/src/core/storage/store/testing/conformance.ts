@@ -226,6 +226,21 @@ export function conformance(open: () => Promise<EngineUnderTest>): void {
     expect(told).toEqual(["settled"]);
   });
 
+  check("it estimates the size of key ranges, before and after a flush", async ({ engine }) => {
+    await write(engine, { a: "x".repeat(100_000), m: "y".repeat(300_000), z: "1" });
+    const ranges = ["ab", "bm", "mn", "an"].map((ends) => ({
+      from: Uint8Array.of(ends.charCodeAt(0)),
+      to: Uint8Array.of(ends.charCodeAt(1)),
+    }));
+    const rounded = async (): Promise<number[]> =>
+      (await answer<readonly number[]>((done) => engine.rangeSizes(ranges, done))).map((bytes) =>
+        Math.round(bytes / 10_000),
+      );
+    expect(await rounded()).toEqual([10, 0, 30, 40]);
+    await answer<void>((done) => engine.flushMemtable(done));
+    expect(await rounded()).toEqual([10, 0, 30, 40]);
+  });
+
   check("its size grows with what it holds", async ({ engine }) => {
     const size = (): Promise<number> => answer((done) => engine.sizeBytes(done));
     const before = await size();

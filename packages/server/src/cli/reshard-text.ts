@@ -1,0 +1,36 @@
+import type { SlotRange } from "../core/base/index.ts";
+import type { ReshardSummary } from "../daemon/reshard-summary.ts";
+
+export const describeRange = ({ from, to }: SlotRange): string => (from === to ? `${from}` : `${from}-${to}`);
+
+const UNITS = ["B", "KiB", "MiB", "GiB", "TiB"] as const;
+
+export function describeSize(bytes: number): string {
+  const power = Math.min(UNITS.length - 1, Math.floor(Math.log2(Math.max(1, bytes)) / 10));
+  const value = bytes / 1024 ** power;
+  return `${value.toFixed(power > 0 && value < 10 ? 1 : 0)} ${UNITS[power]}`;
+}
+
+export function describeDuration(seconds: number): string {
+  if (seconds < 120) return `${Math.ceil(seconds)} s`;
+  return seconds < 7_200 ? `${Math.round(seconds / 60)} min` : `${(seconds / 3_600).toFixed(1)} h`;
+}
+
+/** Without a measured rate, the time that is left is the one that the rate limit allows. */
+export function describeProgress(reshard: ReshardSummary, measuredBytesPerSecond?: number): string {
+  const { slots, slotsLeft, bytesLeft, bytesPerSecond, transfer } = reshard;
+  const parts = [`${slots - slotsLeft} of ${slots} slots have moved.`];
+  if (transfer?.source !== undefined) {
+    parts.push(
+      `Copying slots ${describeRange(transfer)} from shard ${transfer.source} to shard ${transfer.destination}.`,
+    );
+  } else if (transfer !== undefined) {
+    parts.push(`Deleting the old copy of slots ${describeRange(transfer)} in shard ${transfer.destination}.`);
+  }
+  if (bytesLeft !== undefined && slotsLeft > 0) {
+    const rate = measuredBytesPerSecond ?? bytesPerSecond;
+    const speed = `${measuredBytesPerSecond === undefined ? "the limit of " : ""}${describeSize(rate)}/s`;
+    parts.push(`About ${describeSize(bytesLeft)} left: ${describeDuration(bytesLeft / rate)} at ${speed}.`);
+  }
+  return parts.join(" ");
+}

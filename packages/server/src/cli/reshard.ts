@@ -1,0 +1,218 @@
+import { setTimeout as sleep } from "node:timers/promises";
+import { type Command, InvalidArgumentError, Option } from "commander";
+import { type GroupId, LEVEL_3, META_GROUP, SherdError, SLOT_COUNT, type SlotRange } from "../core/base/index.ts";
+import { RESHARD_BYTES_PER_SECOND, type SlotMove, slotCountOf } from "../core/replication/cluster/index.ts";
+import { bytesOfMoves } from "../daemon/reshard-summary.ts";
+import type { ClusterStatus } from "../daemon/status-summary.ts";
+import { EXIT, type ExitCode, runSubcommand } from "./exit.ts";
+import { callCluster, describeRefusal } from "./members.ts";
+import { integerIn } from "./options.ts";
+import { describeDuration, describeProgress, describeRange, describeSize } from "./reshard-text.ts";
+import { addStatusOptions, clusterStatus, type StatusOptions } from "./status.ts";
+import { table } from "./text-table.ts";
+
+interface MoveOptions extends StatusOptions {
+  readonly rate?: number;
+  readonly wait?: true;
+  readonly dryRun?: true;
+}
+
+interface ReshardOptions extends MoveOptions {
+  readonly shards?: number;
+  readonly cancel?: true;
+}
+
+const MIB = 1024 * 1024;
+const POLL_MS = 1_000;
+/** Progress is printed after each handover, and otherwise at this interval. */
+const PRINT_MS = 10_000;
+/** Waiting ends if no node has replied for this long. */
+const SILENCE_MS_MAX = 60_000;
+/** A plan with more moves is shortened, except in a dry run. */
+const MOVES_SHOWN_MAX = 20;
+
+function addMoveOptions(command: Command): Command {
+  return addStatusOptions(command)
+    .option(
+      "--rate <MiB/s>",
+      `limit for the data that is copied (default: ${RESHARD_BYTES_PER_SECOND / MIB})`,
+      parseRate,
+    )
+    .option("--wait", "show the progress until all slots have moved; interrupting this does not stop the move")
+    .addOption(new Option("--dry-run", "only show what would move").conflicts("wait"));
+}
+
+export function registerReshard(cluster: Command): void {
+  addMoveOptions(cluster.command("reshard"))
+    .description("change the number of shards while clients go on")
+    .option("--shards <number>", "new number of shards", integerIn(1, SLOT_COUNT))
+    .addOption(
+      new Option("--cancel", "stop moving slots; those that have moved stay").conflicts([
+        "shards",
+        "rate",
+        "wait",
+        "dryRun",
+      ]),
+    )
+    .action((options: ReshardOptions) => runSubcommand(() => reshard(options)));
+  addMoveOptions(cluster.command("move-slots").argument("<range>", "a slot or a range, such as 100-199", parseSlots))
+    .description("move a range of slots to another shard")
+    .requiredOption("--to <shard>", "number of that shard, as shown by `sherd status`", integerIn(1, 2 ** 32 - 1))
+    .action(({ from, to }: SlotRange, options: MoveOptions & { readonly to: number }) =>
+      runSubcommand(() =>
+        move(
+          options,
+          ["MOVE-SLOTS", `${from}`, `${to}`, `${options.to}`],
+          `Shard ${options.to} owns these slots already.`,
+        ),
+      ),
+    );
+  addMoveOptions(cluster.command("rebalance"))
+    .description("move slots so that the shards have about the same size and load")
+    .addOption(new Option("--by <measure>", "even out only this measure").choices(["bytes", "load"]))
+    .action((options: MoveOptions & { readonly by?: string }) => {
+      const command = ["REBALANCE", ...(options.by === undefined ? [] : ["BY", options.by])];
+      return runSubcommand(() => move(options, command, "Moving slots would not make the shards much more even."));
+    });
+}
+
+function parseRate(text: string): number {
+  const rate = /^\d{1,6}(\.\d{1,3})?$/.test(text) ? Number(text) : 0;
+  if (rate < 0.1) throw new InvalidArgumentError("Expected a number of MiB per second, at least 0.1.");
+  return Math.round(rate * MIB);
+}
+
+function parseSlots(text: string): SlotRange {
+  const [, first, last = first] = /^(\d{1,5})(?:-(\d{1,5}))?$/.exec(text) ?? [];
+  const [from, to] = [Number(first), Number(last)];
+  if (from <= to && to < SLOT_COUNT) return { from, to };
+  throw new InvalidArgumentError(`Expected a slot or an ascending range of slots between 0 and ${SLOT_COUNT - 1}.`);
+}
+
+const print = (...lines: readonly string[]): void => void process.stdout.write(`${lines.join("\n")}\n`);
+
+async function reshard(options: ReshardOptions): Promise<ExitCode> {
+  const { shards, cancel, wait, rate } = options;
+  if (shards !== undefined) return move(options, ["RESHARD", `${shards}`], "The shards have these slots already.");
+  if (cancel === undefined && (wait === undefined || rate !== undefined)) {
+    throw new SherdError("SHERD_CONFIG_INVALID", "Give --shards, --cancel, or only --wait to follow a move.");
+  }
+  const status = await clusterStatus(options);
+  if (wait === true) return follow(options, status);
+  if ((await send(options, status, ["CANCEL-RESHARD"])) === undefined) return EXIT.no;
+  print(
+    status.reshard === undefined ? "No slots are being moved." : "Cancelled. The slots that have moved stay there.",
+  );
+  return EXIT.ok;
+}
+
+/** Sends the command to the meta group's leader if there is one. Returns undefined after it has printed a refusal. */
+async function send(options: StatusOptions, status: ClusterStatus, command: readonly string[]): Promise<unknown> {
+  const leader = status.groups.find(({ group }) => group === META_GROUP)?.leader;
+  const able = status.nodes.filter(({ levels }) => levels !== undefined && levels.newest >= LEVEL_3);
+  const node = able.find(({ name }) => name === leader) ?? able[0];
+  const result =
+    node === undefined || status.coordinator === undefined
+      ? { refusal: "slots can move only after the upgrade has been finished: `sherd cluster upgrade --finish`" }
+      : await callCluster(node, options, command);
+  if ("reply" in result) return result.reply;
+  process.stderr.write(`${describeRefusal(result.refusal, status, command)}.\n`);
+  return undefined;
+}
+
+async function move(options: MoveOptions, command: readonly string[], nothingToDo: string): Promise<ExitCode> {
+  const { rate, dryRun, wait } = options;
+  const status = await clusterStatus(options, true);
+  const flags = [...(rate === undefined ? [] : ["RATE", `${rate}`]), ...(dryRun ? ["DRYRUN"] : [])];
+  const reply = await send(options, status, [...command, ...flags]);
+  if (reply === undefined) return EXIT.no;
+  const moves = (reply as unknown[][]).map((fields): SlotMove => {
+    const [from, to, source, destination] = fields.map(Number) as [number, number, GroupId, GroupId];
+    return { from, to, source, destination };
+  });
+  if (moves.length === 0 && status.reshard === undefined) {
+    print(`Nothing to move. ${nothingToDo}`);
+    return EXIT.ok;
+  }
+  const limit = rate ?? status.reshard?.bytesPerSecond ?? RESHARD_BYTES_PER_SECOND;
+  print(...describePlan(moves, status, limit, dryRun ? moves.length : MOVES_SHOWN_MAX));
+  if (wait === true) return follow(options, status, moves);
+  print(
+    dryRun ? "Nothing was changed." : "They move in the background. `sherd cluster reshard --wait` shows the progress.",
+  );
+  return EXIT.ok;
+}
+
+function describePlan(moves: readonly SlotMove[], { groups }: ClusterStatus, rate: number, shownMax: number): string[] {
+  const nameOf = (shard: GroupId): string =>
+    groups.some(({ group }) => group === shard) ? `${shard}` : `${shard} (new)`;
+  const rows = moves.slice(0, shownMax).map((one) => [describeRange(one), `${one.source}`, nameOf(one.destination)]);
+  const bytes = bytesOfMoves(moves, groups);
+  const cost =
+    bytes === undefined
+      ? ""
+      : `, about ${describeSize(bytes)}: ${describeDuration(bytes / rate)} at the limit of ${describeSize(rate)}/s`;
+  return [
+    ...table([["SLOTS", "FROM SHARD", "TO SHARD"], ...rows]),
+    ...(moves.length > shownMax ? [`and ${moves.length - shownMax} more ranges`] : []),
+    "",
+    `${slotCountOf(moves)} slots to move${cost}.`,
+  ];
+}
+
+/** Returns the cluster's status from any node that replies, because the first one may fail during a long move. */
+async function statusFromAny(options: StatusOptions, { nodes }: ClusterStatus): Promise<ClusterStatus> {
+  const untilMs = performance.now() + SILENCE_MS_MAX;
+  const addresses = [options, ...nodes.map((node) => node.addresses)];
+  for (let attempt = 0; ; attempt += 1) {
+    const { host, httpPort } = addresses[attempt % addresses.length] as (typeof addresses)[number];
+    try {
+      return await clusterStatus({ ...options, host, httpPort }, true);
+    } catch (error) {
+      const isSilent = error instanceof SherdError && error.code === "SHERD_UNREACHABLE";
+      if (!isSilent || performance.now() >= untilMs) throw error;
+      await sleep(POLL_MS / addresses.length);
+    }
+  }
+}
+
+/** Shows the progress until the order has left the map. Fails if `moves` have not happened by then. */
+async function follow(
+  options: StatusOptions,
+  before: ClusterStatus,
+  moves: readonly SlotMove[] = [],
+): Promise<ExitCode> {
+  let status = before;
+  let first: { readonly atMs: number; readonly bytes: number } | undefined;
+  let printed = { atMs: 0, state: "" };
+  for (; ; await sleep(POLL_MS)) {
+    status = await statusFromAny(options, status);
+    const { reshard, mapVersion } = status;
+    // Only nodes with an outdated map may have replied.
+    if (moves.length > 0 && reshard === undefined && mapVersion <= before.mapVersion) continue;
+    if (reshard === undefined) break;
+    const atMs = performance.now();
+    const bytes = reshard.bytesLeft;
+    if (bytes !== undefined) first ??= { atMs, bytes };
+    const rate =
+      first && bytes !== undefined && bytes < first.bytes
+        ? (1_000 * (first.bytes - bytes)) / (atMs - first.atMs)
+        : undefined;
+    const stuck = status.nodes.flatMap(({ problems }) => problems.filter(({ kind }) => kind === "move-stuck"));
+    const state = `${reshard.slotsLeft} ${stuck.length}`;
+    if (state === printed.state && atMs - printed.atMs < PRINT_MS) continue;
+    printed = { atMs, state };
+    process.stderr.write(`${[describeProgress(reshard, rate), ...stuck.map(({ text }) => text)].join("\n")}\n`);
+  }
+  const isDone = ({ from, to, destination }: SlotMove): boolean =>
+    status.groups.some(
+      ({ group, slots }) => group === destination && slots.some((has) => has.from <= from && has.to >= to),
+    );
+  if (!moves.every(isDone)) {
+    process.stderr.write("The move was cancelled before it was complete. `sherd status` shows where the slots are.\n");
+    return EXIT.no;
+  }
+  const shards = status.groups.filter(({ slots }) => slots.length > 0).length;
+  print(`No slots are left to move. The cluster has ${shards} ${shards === 1 ? "shard" : "shards"}.`);
+  return EXIT.ok;
+}

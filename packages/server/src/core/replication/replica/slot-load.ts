@@ -1,0 +1,84 @@
+import { SLOT_COUNT, type Slot, type SlotRange } from "../../base/index.ts";
+import { type CommandSpec, type Reply, replyBytes } from "../../execution/commands/index.ts";
+import { isClientCommand } from "../../execution/state-machine/index.ts";
+
+/** The counters of a slot are adjacent, so that a command touches one cache line. */
+const COMMANDS = 0;
+const RECENT_COMMANDS = 1;
+const BYTES_IN = 2;
+const BYTES_OUT = 3;
+const FIELDS = 4;
+
+/** About what RESP adds to a string, and the size of a reply such as OK. */
+const FRAMING_BYTES = 6;
+/** Recent commands lose half their weight in this time. */
+const HALF_LIFE_MS = 15_000;
+const DECAY_INTERVAL_MS = 5_000;
+
+interface Request {
+  readonly spec: Pick<CommandSpec, "name" | "opcode">;
+  readonly slot: Slot;
+}
+
+export interface SlotCounts {
+  readonly commands: number;
+  readonly bytesIn: number;
+  readonly bytesOut: number;
+}
+
+/**
+ * Counts the clients' commands that this node has run as the leader of a shard, by the slot of their first key. The
+ * counts are not replicated, so they begin again at a new leader.
+ */
+export class SlotLoad {
+  readonly #counters: Float64Array = new Float64Array(SLOT_COUNT * FIELDS);
+  /** The time that the recent commands span, up to the last decay. It decays with them. */
+  #spanMs = 0;
+  #decayedAtMs: number | undefined;
+
+  countRequest({ spec, slot }: Request, args: readonly Uint8Array[]): void {
+    if (!isClientCommand(spec.opcode)) return;
+    let bytes = spec.name.length + FRAMING_BYTES * (args.length + 2);
+    for (let i = 0; i < args.length; i += 1) bytes += (args[i] as Uint8Array).length;
+    const counters = this.#counters;
+    const at = (slot & (SLOT_COUNT - 1)) * FIELDS;
+    (counters[at + COMMANDS] as number) += 1;
+    (counters[at + RECENT_COMMANDS] as number) += 1;
+    (counters[at + BYTES_IN] as number) += bytes;
+  }
+
+  countReply({ spec, slot }: Request, reply: Reply): void {
+    if (!isClientCommand(spec.opcode)) return;
+    const { type } = reply;
+    let bytes = FRAMING_BYTES;
+    if (type === "bulk") bytes += reply.bytes.length;
+    else if (type !== "simple" && type !== "integer" && type !== "nil") bytes = replyBytes(reply);
+    (this.#counters[(slot & (SLOT_COUNT - 1)) * FIELDS + BYTES_OUT] as number) += bytes;
+  }
+
+  tick(nowMs: number): void {
+    this.#decayedAtMs ??= nowMs;
+    const elapsedMs = nowMs - this.#decayedAtMs;
+    if (elapsedMs < DECAY_INTERVAL_MS) return;
+    const factor = 0.5 ** (DECAY_INTERVAL_MS / HALF_LIFE_MS);
+    const counters = this.#counters;
+    for (let at = RECENT_COMMANDS; at < counters.length; at += FIELDS) {
+      const recent = counters[at] as number;
+      if (recent > 0) counters[at] = recent < 0.01 ? 0 : recent * factor;
+    }
+    this.#spanMs = (this.#spanMs + elapsedMs) * factor;
+    this.#decayedAtMs = nowMs;
+  }
+
+  countsOf(slot: number): SlotCounts {
+    const [commands = 0, , bytesIn = 0, bytesOut = 0] = this.#counters.subarray(slot * FIELDS, (slot + 1) * FIELDS);
+    return { commands, bytesIn, bytesOut };
+  }
+
+  /** An exponentially weighted average, in which the last half minute counts most. */
+  commandsPerSecond({ from, to }: SlotRange, nowMs: number): number {
+    let recent = 0;
+    for (let slot = from; slot <= to; slot += 1) recent += this.#counters[slot * FIELDS + RECENT_COMMANDS] as number;
+    return (1_000 * recent) / Math.max(1_000, this.#spanMs + nowMs - (this.#decayedAtMs ?? nowMs));
+  }
+}

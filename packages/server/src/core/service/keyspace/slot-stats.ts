@@ -1,0 +1,127 @@
+import { SLOT_COUNT, type Slot, type SlotRange } from "../../base/index.ts";
+import {
+  AsyncReply,
+  array,
+  type ErrorReply,
+  err,
+  integer,
+  mapOf,
+  type NodeHandlers,
+  parseInt64,
+  type Reply,
+  SYNTAX_ERROR,
+  word,
+} from "../../execution/commands/index.ts";
+import { decodeSlotStats, encodeLastSlot, SLOT_STATS, type SlotStats } from "../../execution/state-machine/index.ts";
+import type { NodeApi } from "../../node/index.ts";
+import { type KeyScope, slotsFor } from "./shards.ts";
+
+/** The first three are Valkey's. Its `cpu-usec` is missing, because commands are applied in batches that are not timed per slot. */
+const METRICS: ReadonlyMap<string, keyof SlotStats> = new Map([
+  ["key-count", "keys"],
+  ["network-bytes-in", "bytesIn"],
+  ["network-bytes-out", "bytesOut"],
+  ["commands", "commands"],
+  ["commands-per-minute", "commandsPerMinute"],
+  ["disk-bytes", "diskBytes"],
+]);
+const LIMIT_DEFAULT = 16;
+/** The slots in one read, which a leader answers in one piece. */
+const SLOTS_PER_READ = 2_048;
+
+const INVALID_SLOT = err("Invalid or out of range slot");
+const INVALID_LIMIT = err(`Limit has to lie in between 1 and ${SLOT_COUNT} (maximum number of slots).`);
+const UNKNOWN_METRIC = err(`Unrecognized sort metric for ORDERBY. The metrics are ${[...METRICS.keys()].join(", ")}.`);
+
+export const ALL_SLOTS: SlotRange = { from: 0, to: SLOT_COUNT - 1 };
+
+export type StatsBySlot = readonly (readonly [slot: number, stats: SlotStats])[];
+
+/** Asks the leaders for the statistics of the slots in the range that are in the client's scope, in ascending order. */
+export function collectSlotStats(
+  node: NodeApi,
+  redirect: boolean,
+  range: SlotRange,
+  done: (result: StatsBySlot | ErrorReply) => void,
+): void {
+  const parts: SlotRange[] = [];
+  for (const shard of slotsFor({ redirect }, node)) {
+    const last = Math.min(shard.to, range.to);
+    for (let from = Math.max(shard.from, range.from); from <= last; from += SLOTS_PER_READ) {
+      parts.push({ from, to: Math.min(last, from + SLOTS_PER_READ - 1) });
+    }
+  }
+  const found: StatsBySlot[] = [];
+  let failure: ErrorReply | undefined;
+  let open = parts.length;
+  if (open === 0) return done([]);
+  for (const [at, { from, to }] of parts.entries()) {
+    const complete = (reply: Reply): void => {
+      if (reply.type === "bulk") found[at] = decodeSlotStats(reply.bytes).map((stats, rank) => [from + rank, stats]);
+      else failure ??= reply.type === "error" ? reply : err("a shard has sent an unexpected reply");
+      open -= 1;
+      if (open === 0) done(failure ?? found.flat());
+    };
+    const args = [encodeLastSlot(to)];
+    node.execute({ spec: SLOT_STATS, args, slot: from as Slot, redirect: false, stale: false, complete });
+  }
+}
+
+interface Query {
+  readonly range: SlotRange;
+  select(all: StatsBySlot): StatsBySlot;
+}
+
+function integerIn(min: number, max: number, bytes: Uint8Array | undefined): number | undefined {
+  const number = Number(bytes && parseInt64(bytes));
+  return number >= min && number <= max ? number : undefined;
+}
+
+function parseRange(args: readonly Uint8Array[]): Query | ErrorReply {
+  if (args.length !== 2) return SYNTAX_ERROR;
+  const [from, to] = args.map((arg) => integerIn(0, SLOT_COUNT - 1, arg));
+  if (from === undefined || to === undefined) return INVALID_SLOT;
+  if (from > to) return err(`Start slot number ${from} is greater than end slot number ${to}`);
+  return { range: { from, to }, select: (all) => all };
+}
+
+function parseOrder([metric, ...rest]: readonly Uint8Array[]): Query | ErrorReply {
+  const field = METRICS.get(word(metric as Uint8Array));
+  if (field === undefined) return UNKNOWN_METRIC;
+  let limit: number | undefined;
+  let sign: number | undefined;
+  for (let at = 0; at < rest.length; at += 1) {
+    const name = word(rest[at] as Uint8Array);
+    const isLimit = name === "limit" && at + 1 < rest.length;
+    if (!isLimit && name !== "asc" && name !== "desc") return SYNTAX_ERROR;
+    if ((isLimit ? limit : sign) !== undefined) return err("Multiple filters of the same type are disallowed.");
+    if (isLimit) {
+      at += 1;
+      limit = integerIn(1, SLOT_COUNT, rest[at]);
+      if (limit === undefined) return INVALID_LIMIT;
+    } else sign = name === "asc" ? 1 : -1;
+  }
+  const select = (all: StatsBySlot): StatsBySlot =>
+    [...all].sort(([, a], [, b]) => (sign ?? -1) * (a[field] - b[field])).slice(0, limit ?? LIMIT_DEFAULT);
+  return { range: ALL_SLOTS, select };
+}
+
+const statsReply = (slots: StatsBySlot): Reply =>
+  array(
+    slots.map(([slot, stats]) =>
+      array([integer(slot), mapOf([...METRICS].map(([name, field]) => [name, integer(stats[field])]))]),
+    ),
+  );
+
+export const slotStatsHandlers = (node: NodeApi): NodeHandlers<KeyScope> => ({
+  "cluster|slot-stats": ([kind, ...args], { redirect }) => {
+    const name = word(kind as Uint8Array);
+    const query = name === "slotsrange" ? parseRange(args) : name === "orderby" ? parseOrder(args) : SYNTAX_ERROR;
+    if ("type" in query) return query;
+    const later = new AsyncReply();
+    collectSlotStats(node, redirect, query.range, (result) =>
+      later.complete("type" in result ? result : statsReply(query.select(result))),
+    );
+    return later;
+  },
+});

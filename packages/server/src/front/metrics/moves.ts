@@ -1,0 +1,31 @@
+import { movesTo, slotCountOf } from "../../core/replication/cluster/index.ts";
+import { type MetricDefinition, metricsUnder } from "./metric.ts";
+
+const { gauge, counter } = metricsUnder("Moving slots");
+
+export const MOVES: readonly MetricDefinition[] = [
+  gauge("sherd_cluster_shards", "Shards that own slots.", ({ node }) => node.map.shards.length),
+  gauge("sherd_move_remaining_slots", "Slots that still have to move to another shard.", ({ node: { map } }) =>
+    map.reshard === undefined ? 0 : slotCountOf(movesTo(map, map.reshard.target)),
+  ),
+  gauge(
+    "sherd_move_stalled_seconds",
+    "For how long the move that this node coordinates has made no progress, or 0.",
+    ({ node }) => (node.move?.stalledMs ?? 0) / 1_000,
+  ),
+  counter(
+    "sherd_moved_slots_total",
+    "Slots that this node has moved as the coordinator.",
+    ({ node }) => node.coordinator.movedSlots,
+  ),
+  counter(
+    "sherd_moved_bytes_total",
+    "Bytes that it has copied for them, including those of failed attempts.",
+    ({ node }) => node.coordinator.movedBytes,
+  ),
+  counter(
+    "sherd_move_failures_total",
+    "Attempts to move or clean up a range of slots that have failed or were cancelled.",
+    ({ node }) => node.coordinator.failedTransfers,
+  ),
+];
