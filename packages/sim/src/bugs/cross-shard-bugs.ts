@@ -7,6 +7,7 @@ import {
   NO_CHAIN,
   ParticipantFeature,
   RowContext,
+  ShardKeyHistory,
 } from "sherd/core/execution/state-machine";
 import type { RowHead } from "sherd/core/storage/store";
 import { replaceMethods, type Sabotage } from "../node/index.ts";
@@ -42,21 +43,25 @@ const chainsDropped: Sabotage = {
     }),
 };
 
-/** Answers the second round of an atomic read with the reply of the first. Both rounds have the same arguments. */
-function confirmationsSkipped(): Sabotage {
+/**
+ * Answers the second round of an atomic read with the reply of the first. Both rounds have the same arguments. Every
+ * other part is delayed, as a slow link would delay it, so that more transactions fall between the parts.
+ */
+function confirmationsIgnored(): Sabotage {
   const observed = new WeakMap<readonly Uint8Array[], Reply>();
+  let parts = 0;
   return {
-    node: (node) =>
+    node: (node, { world, process }) =>
       replaceMethods(node, {
         execute(request) {
-          const first = request.spec === observing.confirm ? observed.get(request.args) : undefined;
-          if (first !== undefined) return request.complete(first);
-          if (request.spec !== observing.values) return node.execute(request);
+          const { spec, args } = request;
+          if (spec !== observing.values && spec !== observing.confirm) return node.execute(request);
           const complete = (reply: Reply): void => {
-            observed.set(request.args, reply);
-            request.complete(reply);
+            if (spec === observing.values) observed.set(args, reply);
+            request.complete(observed.get(args) ?? reply);
           };
-          node.execute({ ...request, complete });
+          parts += 1;
+          world.after(100 * (parts % 2), () => process.run(() => node.execute({ ...request, complete })));
         },
       }),
   };
@@ -76,6 +81,13 @@ export const crossShardBugs: readonly Bug[] = [
       })),
     profile: "transactions",
     commandNames: ["multi", "rpush", "copy"],
+    foundBySeed: 3n,
+  },
+  {
+    name: "absent-key-unwatched",
+    what: "a leader does not notice that a watched key was created, so EXEC commits if the key has been deleted again",
+    make: () => patched(ShardKeyHistory, () => ({ stored: () => undefined })),
+    ...MIXED,
     foundBySeed: 1n,
   },
   {
@@ -83,7 +95,7 @@ export const crossShardBugs: readonly Bug[] = [
     what: "a prepare does not check clients' sessions, so a retry through the coordinator runs again",
     make: () => patched(ParticipantFeature, () => ({ answeredWrites: () => [] })),
     ...MIXED,
-    foundBySeed: 1n,
+    foundBySeed: 3n,
   },
   {
     name: "speculative-run-refuses",
@@ -96,7 +108,7 @@ export const crossShardBugs: readonly Bug[] = [
         },
       })),
     ...MIXED,
-    foundBySeed: 1n,
+    foundBySeed: 77n,
   },
   {
     name: "prepare-skips-validation",
@@ -108,14 +120,14 @@ export const crossShardBugs: readonly Bug[] = [
         },
       })),
     ...MIXED,
-    foundBySeed: 1n,
+    foundBySeed: 3n,
   },
   {
     name: "locks-in-memory",
     what: "locks and prepared changes are not stored, so a restart or a snapshot loses them",
     make: () => patched(ParticipantFeature, () => ({ save: () => undefined })),
     ...MIXED,
-    foundBySeed: 1n,
+    foundBySeed: 3n,
   },
   {
     name: "successor-aborts-commit",
@@ -127,7 +139,7 @@ export const crossShardBugs: readonly Bug[] = [
         },
       })),
     ...MIXED,
-    foundBySeed: 1n,
+    foundBySeed: 3n,
   },
   {
     name: "batch-skips-node-session",
@@ -145,7 +157,7 @@ export const crossShardBugs: readonly Bug[] = [
         },
       })),
     ...MIXED,
-    foundBySeed: 1n,
+    foundBySeed: 77n,
   },
   {
     name: "watch-misses-batch",
@@ -160,7 +172,7 @@ export const crossShardBugs: readonly Bug[] = [
         },
       })),
     ...MIXED,
-    foundBySeed: 1n,
+    foundBySeed: 3n,
   },
   {
     name: "finish-has-limit",
@@ -172,26 +184,26 @@ export const crossShardBugs: readonly Bug[] = [
         },
       })),
     ...MIXED,
-    foundBySeed: 1n,
+    foundBySeed: 3n,
   },
   {
     name: "refused-write-overtaken",
     what: "writes have no chain, so a pipelined write overtakes one that was referred to the coordinator",
     make: () => chainsDropped,
     ...MIXED,
-    foundBySeed: 1n,
+    foundBySeed: 3n,
   },
   {
     name: "prepare-keeps-log-time",
     what: "a prepare does not raise the shard's log time, so a key that the batch has seen expired comes back",
     make: () => patched(ParticipantFeature, () => ({ endEntry: () => undefined })),
     ...MIXED,
-    foundBySeed: 1n,
+    foundBySeed: 20n,
   },
   {
     name: "read-not-confirmed",
-    what: "an MGET over several shards skips its second round, so it mixes two states",
-    make: () => confirmationsSkipped(),
+    what: "an MGET over several shards ignores its second round, so it mixes two states",
+    make: () => confirmationsIgnored(),
     ...MIXED,
     foundBySeed: 1n,
   },
@@ -205,6 +217,6 @@ export const crossShardBugs: readonly Bug[] = [
         },
       })),
     ...MIXED,
-    foundBySeed: 1n,
+    foundBySeed: 3n,
   },
 ];
