@@ -3,7 +3,7 @@ import { latin1 } from "sherd/core/base";
 import { ScriptEngine } from "sherd/core/execution/scripting";
 import { KEY_WAIT } from "sherd/core/execution/state-machine";
 import { type ClusterMap, emptyMap, type LevelMarks, NEW_MARKS, type NodeInfo } from "sherd/core/replication/cluster";
-import { Agreement } from "./checkers/index.ts";
+import { Agreement, type Handovers } from "./checkers/index.ts";
 import type { EngineKind } from "./engine/index.ts";
 import { type NetworkOptions, SimNetwork } from "./network/index.ts";
 import { type NodeWatcher, type Sabotage, SimHost, type Sizes } from "./node/index.ts";
@@ -58,6 +58,7 @@ export class Cluster {
   /** Hosts that are off and unknown to the cluster. */
   readonly spares: readonly SimHost[];
   readonly recorder: Recorder;
+  readonly handovers: Handovers;
 
   constructor(world: World, options: ClusterOptions) {
     this.world = world;
@@ -71,6 +72,7 @@ export class Cluster {
     );
     this.recorder = new Recorder(world);
     const agreement = new Agreement(world, (slot) => shardOf(this.plan, slot), options.sizes);
+    this.handovers = agreement.handovers;
     const host = (info: NodeInfo, plan: ClusterMap): SimHost =>
       new SimHost({
         world,

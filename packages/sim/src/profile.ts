@@ -1,6 +1,7 @@
 import { type LargeRequestLimits, PAGING, type Paging } from "sherd/core/base";
 import { LARGE_REPLY_LIMITS, type LargeReplyLimits, ROW_WORK_BYTES } from "sherd/core/execution/admission";
 import { CLIENT_SESSION_LIMITS, type ClientSessionLimits } from "sherd/core/execution/state-machine";
+import { MOVE_LIMITS, type MoveLimits } from "sherd/core/replication/replica";
 import type { EngineKind } from "./engine/index.ts";
 import type { FaultPlan } from "./faults/index.ts";
 import type { NetworkOptions } from "./network/index.ts";
@@ -38,6 +39,8 @@ export interface Profile {
   readonly transactions: boolean;
   /** If the run has those workloads, its cluster starts at the newest format level. They wait for any upgrade to end. */
   readonly startsNew: boolean;
+  /** An operator moves slots. */
+  readonly moves: boolean;
   readonly hotKeys: number;
   readonly wideKeys: number;
   readonly longValueBytes: number;
@@ -90,6 +93,7 @@ export function drawProfile(random: Random, name = "default"): Profile {
     clients: 3 + random.below(kind.transactions === 1 ? 1 : 8),
     repeaters,
     transactions,
+    moves: random.stream("moves").chance(kind.moves ?? 0),
     startsNew: random.stream("starts new").chance(0.7),
     hotKeys: 1 + random.below(6),
     wideKeys: 50 + random.below(300),
@@ -100,7 +104,27 @@ export function drawProfile(random: Random, name = "default"): Profile {
   const drawn = keepOutside(random.stream("kept"), kind.tight === true ? tighten(random, profile) : profile);
   return {
     ...drawn,
-    sizes: { largeRequests: FITS_FRAMES, ...drawn.sizes, replies: drawReplyLimits(random.stream("large replies")) },
+    sizes: {
+      largeRequests: FITS_FRAMES,
+      ...drawn.sizes,
+      replies: drawReplyLimits(random.stream("large replies")),
+      moves: drawMoveLimits(random.stream("move limits")),
+    },
+  };
+}
+
+/** A chunk must fit into the smallest WAL frame. In most runs, a move of a few keys has many chunks and pauses. */
+function drawMoveLimits(random: Random): MoveLimits {
+  if (random.chance(0.25)) return { ...MOVE_LIMITS, chunkBytes: 8 * KIB };
+  return {
+    chunkBytes: random.pick([1, 8]) * KIB,
+    chunkRowsMin: random.pick([1, 4]),
+    chunkRowsMax: random.pick([4, 32]),
+    scanStepRows: random.pick([2, 50]),
+    handoverBacklog: random.pick([0, 8]),
+    interleavingBacklog: random.pick([2, 1_000]),
+    pausingBacklog: random.pick([4, 1_000]),
+    pauseMsMin: random.pick([2, 100]),
   };
 }
 

@@ -38,6 +38,8 @@ export interface ProfileKind {
   readonly beyondBudget?: true;
   /** The share of runs with the workloads over several shards. Defaults to a third. */
   readonly transactions?: number;
+  /** The share of runs in which an operator moves slots. */
+  readonly moves?: number;
   /** Clients that retry a write until they know its outcome: the share of runs that have them, and their number. */
   readonly repeaters?: { readonly share: number; readonly count: number };
 }
@@ -61,6 +63,7 @@ export const PROFILES: Readonly<Record<string, ProfileKind>> = {
     rivals: true,
     targeted: { "answers lost": 0.7, "restart to lead": 0.7, "at a batch's step": 0.4 },
     transactions: 0.6,
+    moves: 0.4,
     repeaters: { share: 0.7, count: 1 },
     parts: 0.2,
   },
@@ -142,6 +145,18 @@ export const PROFILES: Readonly<Record<string, ProfileKind>> = {
     everyMs: [1_000, 6_000],
     targeted: { "at a batch's step": 1 },
     transactions: 1,
+  },
+  moves: {
+    what: "slots that move between shards, with faults at each step of a move, clock skew and retries",
+    faults: [...CLOCK_FAULTS, "disk slow", "crash", "cut", "slow link", "transfer leader"],
+    share: 0.5,
+    network: "any",
+    leveldb: 0.3,
+    everyMs: [1_000, 6_000],
+    targeted: { "at a move's step": 1, "answers lost": 0.3 },
+    transactions: 0.5,
+    repeaters: { share: 0.8, count: 2 },
+    moves: 1,
   },
   members: {
     what: "nodes that join, leave, fail permanently and lose rows, with crashes and unreliable links",

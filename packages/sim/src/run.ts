@@ -18,6 +18,7 @@ import type { Sabotage, SimHost } from "./node/index.ts";
 import { shardOf } from "./plan.ts";
 import { drawProfile, type Profile } from "./profile.ts";
 import { compareReplicas } from "./replica-states.ts";
+import { Resharding } from "./resharding.ts";
 import { RollingUpgrade } from "./upgrade.ts";
 import {
   ATOMIC_KEYS,
@@ -124,6 +125,8 @@ class Run {
   readonly #upgrade: RollingUpgrade | undefined;
   /** Undefined if the membership does not change in this run. */
   readonly #members: Members | undefined;
+  /** Undefined if no slots move in this run. */
+  readonly #resharding: Resharding | undefined;
   #undecided = 0;
   #history: readonly Operation[] = [];
 
@@ -135,7 +138,7 @@ class Run {
     const members = this.#profile.members && nodes === COPIES;
     // Runs with membership changes start at the newest format level.
     const newMarks =
-      members || (this.#hasTransactions && this.#profile.startsNew)
+      members || ((this.#hasTransactions || this.#hasMoves) && this.#profile.startsNew)
         ? NEW_MARKS
         : RollingUpgrade.marksOf(this.#world.random);
     const spares = members ? SPARES : 0;
@@ -145,6 +148,9 @@ class Run {
     this.#hosts = [...this.#cluster.hosts, ...this.#cluster.spares];
     this.#members = members
       ? new Members(this.#world, this.#cluster.hosts, this.#cluster.spares, this.#profile.rivals)
+      : undefined;
+    this.#resharding = this.#hasMoves
+      ? new Resharding(this.#world, this.#cluster.handovers, () => this.#intactHosts)
       : undefined;
     this.#recorder = this.#cluster.recorder;
     const isOlder = newMarks.marked < LEVEL_NEWEST;
@@ -159,7 +165,7 @@ class Run {
     this.#modelled = new ModelledClients(this.#world, {
       hosts: this.#hosts,
       recorder: this.#recorder,
-      shardOf: (at) => shardOf(this.#plan, at),
+      shardOf: (at) => this.#cluster.handovers.ownerOf(at),
       isLimited: this.#profile.sizes.command !== undefined,
       commandNames: options.commandNames,
       others: this.#clients,
@@ -180,6 +186,11 @@ class Run {
   /** A run with a fixed command list has the workloads over several shards if the list includes MULTI. */
   get #hasTransactions(): boolean {
     return this.#options.commandNames?.includes("multi") ?? this.#profile.transactions;
+  }
+
+  /** A run with a fixed command list moves slots only in the profile that always does. */
+  get #hasMoves(): boolean {
+    return this.#profile.moves && (this.#options.commandNames === undefined || this.#options.profile === "moves");
   }
 
   #transactionClients(): TransactionClients | undefined {
@@ -227,9 +238,11 @@ class Run {
     this.#faults.start();
     this.#upgrade?.start();
     this.#members?.start();
+    this.#resharding?.start();
     world.run(FAULTS_MS_MAX, () => this.#hasDoneEnough);
     this.#upgrade?.end();
     this.#members?.end();
+    this.#resharding?.end();
     this.#faults.stop();
     world.run(world.nowMs + SETTLE_MS);
     for (const client of this.#clients) client.stop();
@@ -240,6 +253,7 @@ class Run {
     this.#awaitService();
     this.#awaitNewestLevel();
     this.#awaitRebuilt();
+    this.#resharding?.finish(this.#intactHosts);
     this.#readEverything();
     this.#modelled.finish(this.#intactHosts);
     this.#transactions?.finish(this.#intactHosts);
@@ -467,7 +481,9 @@ class Run {
     this.#transactions?.check();
     for (const key of this.#recorder.keys) {
       if (this.#profile.calm) checkCalm(this.#recorder.of(key));
-      checkAborts(this.#recorder.of(key));
+      checkAborts(this.#recorder.of(key), (watched, ...span) =>
+        this.#cluster.handovers.hasMoved(slotOf(watched), ...span),
+      );
       checkStaleReads(key, this.#recorder.of(key), this.#recorder.staleReadsOf(key));
       const verdict = checkKey(this.#recorder.of(key));
       if (verdict.linearizable === undefined) this.#undecided += 1;

@@ -3,11 +3,15 @@ import { describe, isRead, type Operation } from "./history.ts";
 
 /**
  * Checks that EXEC aborts only if a write to a watched key may have taken effect between WATCH and EXEC. Without this
- * check, a store that aborted every transaction would pass.
+ * check, a store that aborted every transaction would pass. The move of a watched key to another shard also aborts it.
  */
-export function checkAborts(history: readonly Operation[]): void {
+export function checkAborts(
+  history: readonly Operation[],
+  hasMoved?: (key: string, since: number, until: number) => boolean,
+): void {
   for (const exec of history) {
     if (exec.kind !== "exec" || exec.outcome !== "done" || exec.result === 1) continue;
+    if (exec.watched.some(({ key, since }) => hasMoved?.(key, since, exec.ended))) continue;
     const changed = history.some(
       (other) =>
         other !== exec &&

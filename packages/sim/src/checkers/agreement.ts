@@ -9,7 +9,7 @@ import {
   type Slot,
   type Term,
 } from "sherd/core/base";
-import type { ShardLimits } from "sherd/core/execution/state-machine";
+import type { ShardLimits, SlotReport, StateMachine } from "sherd/core/execution/state-machine";
 import type { Node } from "sherd/core/node";
 import { type ConfState, type Entry, type GroupStart, type Ready, Role } from "sherd/core/raft";
 import type { ClusterMap } from "sherd/core/replication/cluster";
@@ -18,6 +18,7 @@ import { type NodeWatcher, PLACES, type Place, REFERRED, type RowChange } from "
 import { Violation, type World } from "../world/index.ts";
 import { ConfigurationHistory, NodeConfigurations } from "./configurations.ts";
 import { Durability } from "./durability.ts";
+import { Handovers } from "./handovers.ts";
 import { SlotOwnership } from "./ownership.ts";
 import { ReadRounds } from "./read-rounds.ts";
 import { RebuiltState } from "./rebuilt-state.ts";
@@ -36,7 +37,7 @@ interface NodeReport {
  */
 export class Agreement {
   readonly #world: World;
-  readonly #shardOf: (slot: Slot) => GroupId;
+  readonly handovers: Handovers;
   readonly #leaders: Map<string, NodeReport> = new Map();
   readonly #entries: Map<string, NodeReport> = new Map();
   readonly #effects: Map<string, NodeReport> = new Map();
@@ -48,17 +49,18 @@ export class Agreement {
 
   constructor(
     world: World,
-    shardOf: (slot: Slot) => GroupId,
+    firstOwnerOf: (slot: Slot) => GroupId,
     limits: Pick<ShardLimits, "sessions" | "clientSessions"> = {},
   ) {
     this.#world = world;
-    this.#shardOf = shardOf;
+    this.handovers = new Handovers(firstOwnerOf, () => world.moment());
     this.sessions = new SessionTable(limits.sessions, limits.clientSessions);
+    this.sessions.twoPhase.onDecided = (batch) => this.handovers.decided(batch);
   }
 
   /** Returns the watcher for one node. While `mayHaveLostData` returns true, the node's durability is not checked. */
   watch(name: string, mayHaveLostData: () => boolean = () => false): NodeWatcher {
-    return new Watcher(name, mayHaveLostData, this.#world, this, this.#shardOf);
+    return new Watcher(name, mayHaveLostData, this.#world, this);
   }
 
   leads(group: GroupId, term: Term, by: string): void {
@@ -75,7 +77,14 @@ export class Agreement {
     const { flushes, batches, hasUncertainSwap } = this.sessions.committed(group, entry);
     if (hasUncertainSwap) this.rows.stopComparing(group);
     for (const flush of flushes) this.rows.flushed(group, flush);
-    for (const batch of batches) this.rows.record(group, batch.place, batch.rows);
+    for (const batch of batches) {
+      this.handovers.written(group, batch.place, batch.rows);
+      this.rows.record(group, batch.place, batch.rows);
+      const handover = this.handovers.finished(group, batch.place, batch.changes);
+      if (handover === undefined) continue;
+      this.#world.trace.event(`slots ${JSON.stringify(handover)} are handed over`);
+      this.rows.handOver(handover, batch.place, (shard) => this.sessions.databasesOf(shard));
+    }
     if (!isNew) return;
     for (const { sender, isPipelined } of this.sessions.retriesIn(group, entry.index)) {
       this.#world.coverage.count(`retry after a lost reply: ${sender} session${isPipelined ? ", pipelined" : ""}`);
@@ -100,7 +109,6 @@ class Watcher implements NodeWatcher {
   readonly #name: string;
   readonly #world: World;
   readonly #agreement: Agreement;
-  readonly #shardOf: (slot: Slot) => GroupId;
   readonly #mayHaveLostData: () => boolean;
   readonly #durability: Durability;
   readonly #requestIds: RequestIds;
@@ -109,6 +117,8 @@ class Watcher implements NodeWatcher {
   #boots = 1;
   /** The cluster map that was checked last. */
   #map: ClusterMap | undefined;
+  /** The slots of each replica that were checked last. */
+  readonly #reports: Map<GroupId, SlotReport> = new Map();
   /** The position that the current process applied last in each group. */
   readonly #last: Map<GroupId, Place> = new Map();
   /** The groups whose applied position may jump, because they received a snapshot. */
@@ -125,13 +135,7 @@ class Watcher implements NodeWatcher {
       }
     | undefined;
 
-  constructor(
-    name: string,
-    mayHaveLostData: () => boolean,
-    world: World,
-    agreement: Agreement,
-    shardOf: (slot: Slot) => GroupId,
-  ) {
+  constructor(name: string, mayHaveLostData: () => boolean, world: World, agreement: Agreement) {
     this.#name = name;
     this.#mayHaveLostData = mayHaveLostData;
     this.#durability = new Durability(name);
@@ -140,7 +144,6 @@ class Watcher implements NodeWatcher {
     this.#rebuilt = new RebuiltState(world.coverage);
     this.#world = world;
     this.#agreement = agreement;
-    this.#shardOf = shardOf;
   }
 
   onOpen(start: GroupStart): void {
@@ -199,7 +202,8 @@ class Watcher implements NodeWatcher {
 
   onRead(slot: Slot, what: string): () => void {
     const came = this.#agreement.rounds.came();
-    return () => this.#agreement.rounds.answered(this.#shardOf(slot), came, `${what} at ${this.#name}`);
+    return () =>
+      this.#agreement.rounds.answered(this.#agreement.handovers.ownersOf(slot), came, `${what} at ${this.#name}`);
   }
 
   onSent(message: Uint8Array, request: bigint | undefined): void {
@@ -210,12 +214,11 @@ class Watcher implements NodeWatcher {
   onEffect(
     place: Place,
     level: Level,
-    slot: Slot,
+    group: GroupId,
     command: string,
     effect: string,
     changes: readonly RowChange[],
   ): void {
-    const group = this.#shardOf(slot);
     if (this.#applying?.place !== place || this.#applying.group !== group) {
       this.#finish();
       this.#applying = { group, place, level, effects: "", commands: [], changes: [] };
@@ -231,10 +234,20 @@ class Watcher implements NodeWatcher {
       if (replica.stopped !== undefined) continue;
       this.#configurations.check(replica.group, replica.stateMachine.applied, replica.corruption !== undefined);
       this.#rebuilt.sentSnapshots(replica.group, replica.transfers.counts.sent);
+      this.#checkSlots(replica.group, replica.stateMachine);
     }
     if (map !== this.#map) this.#agreement.ownership.check(this.#name, map);
     this.#map = map;
     this.#finish();
+  }
+
+  #checkSlots(group: GroupId, { slotSource, applied }: StateMachine): void {
+    if (slotSource?.ownership.hasMoved !== true) return;
+    const { report } = slotSource.ownership;
+    if (this.#reports.get(group) === report) return;
+    this.#reports.set(group, report);
+    const end = (applied.index + 1) * PLACES + applied.commandsApplied;
+    this.#agreement.handovers.checkReplica(this.#name, group, end, report);
   }
 
   onProcessEnd(): void {
@@ -272,6 +285,7 @@ class Watcher implements NodeWatcher {
     }
     if (!this.#jumping.has(group)) this.#last.set(group, place);
     this.#agreement.effects(group, place, step.effects, this.#name);
+    this.#agreement.handovers.written(group, place, step.changes);
     this.#agreement.rows.applied(group, place, step.changes);
   }
 }

@@ -10,6 +10,7 @@
 
 export { checkAborts } from "./aborts.ts";
 export { Agreement, compareStates, type ReplicaState } from "./agreement.ts";
+export { Handovers } from "./handovers.ts";
 export { Histories, type PlannedOperation } from "./histories.ts";
 export { type Command, describe, isRead, type Operation, type Outcome, type Watched } from "./history.ts";
 export { checkKey } from "./linearizability.ts";

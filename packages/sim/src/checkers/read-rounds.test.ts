@@ -8,7 +8,7 @@ test("a read may be served once any round that started after it is confirmed", (
   const rounds = new ReadRounds();
   const read = (): (() => void) => {
     const came = rounds.came();
-    return () => rounds.answered(group, came, "get at n1");
+    return () => rounds.answered([group], came, "get at n1");
   };
   const first = read();
   expect(first).toThrow("get at n1 was answered");

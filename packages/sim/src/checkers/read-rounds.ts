@@ -28,9 +28,12 @@ export class ReadRounds {
     return this.#next();
   }
 
-  answered(group: GroupId, came: number, what: string): void {
-    if ((this.#confirmed.get(group) ?? 0) > came) return;
-    throw broken(`group ${group}: ${what} was answered, but no round that started after it was confirmed`);
+  /** `groups` are the shards that have owned the read's slot. */
+  answered(groups: readonly GroupId[], came: number, what: string): void {
+    if (groups.some((group) => (this.#confirmed.get(group) ?? 0) > came)) return;
+    throw broken(
+      `group ${groups.join(" or ")}: ${what} was answered, but no round that started after it was confirmed`,
+    );
   }
 
   #next(): number {

@@ -1,8 +1,19 @@
-import { databaseOf, type GroupId, inDatabase, latin1Bytes, SLOT_COUNT, type Slot } from "sherd/core/base";
+import {
+  databaseOf,
+  type GroupId,
+  hashSlotOf,
+  inDatabase,
+  isInRange,
+  latin1Bytes,
+  SLOT_COUNT,
+  type Slot,
+} from "sherd/core/base";
 import { PLACES, type Place, type RowChange } from "../node/index.ts";
 import { Violation } from "../world/index.ts";
+import type { Handover } from "./handovers.ts";
 import { StoredPages } from "./pages.ts";
 import type { Flush } from "./session-table.ts";
+import { StoredSlots } from "./stored-slots.ts";
 
 interface Version {
   readonly place: Place;
@@ -60,6 +71,8 @@ interface FoundKeyspace {
   readonly fieldExpiryIndex: Set<string>;
   withFieldTtls: number;
   readonly pages: StoredPages;
+  /** Undefined unless the shard has taken part in a move. */
+  slots?: StoredSlots;
 }
 
 interface FoundRow {
@@ -74,6 +87,13 @@ interface FoundRow {
   readonly nextExpiryMs: number;
 }
 
+/** The version of an imported row is the position of its last chunk, which the model does not know. */
+const IMPORTED = -1;
+/** A row with a TTL is not compared, so this stands for a row that may or may not exist. */
+const UNCERTAIN_ROW = { version: IMPORTED, checksum: 0, expiresAtMs: 1 };
+
+const slotOfName = (name: string): Slot => Number.parseInt(name, 10) as Slot;
+const keyOfName = (name: string): string => name.slice(name.indexOf(" ") + 1);
 const indexEntryOf = (expiresAtMs: number, name: string): string => `${expiresAtMs} ${name}`;
 
 /**
@@ -120,6 +140,35 @@ export class AppliedRows {
     }
   }
 
+  /** From `place` on, the destination must have exactly the rows that the source had last, however they were copied. */
+  handOver(
+    { range, source, destination }: Handover,
+    place: Place,
+    databasesOf: (group: GroupId) => readonly number[],
+  ): void {
+    if (this.#unknown.has(source)) return this.stopComparing(destination);
+    const rowsOf = (group: GroupId): [string, Version[]][] =>
+      [...(this.#versions.get(group) ?? [])].filter(([name]) => isInRange(range, slotOfName(name)));
+    const deletions = rowsOf(destination).map(([name]) => ({
+      slot: slotOfName(name),
+      key: keyOfName(name),
+      row: undefined,
+    }));
+    const copies = rowsOf(source).map(([name, versions]): RowChange => {
+      const { place: writtenAt, row } = versions.at(-1) as Version;
+      const flushOf = (isGone: boolean): Place => this.#flushedBefore(Number.POSITIVE_INFINITY, source, name, isGone);
+      const isAtFlush = writtenAt === flushOf(true) - (flushOf(true) % PLACES);
+      const kept = writtenAt < flushOf(true) ? UNCERTAIN_ROW : row && { ...row, version: IMPORTED };
+      const database = databasesOf(destination)[databasesOf(source).indexOf(databaseOf(slotOfName(name)))] as number;
+      return {
+        slot: inDatabase(database, hashSlotOf(slotOfName(name))),
+        key: keyOfName(name),
+        row: isAtFlush ? UNCERTAIN_ROW : writtenAt < flushOf(false) ? undefined : kept,
+      };
+    });
+    this.record(destination, place, [...deletions, ...copies]);
+  }
+
   flushed(group: GroupId, flush: Flush): void {
     const flushes = this.#flushes.get(group);
     if (flushes === undefined) this.#flushes.set(group, [flush]);
@@ -133,7 +182,7 @@ export class AppliedRows {
 
   /** Returns the position of the last FLUSHALL or FLUSHDB of the row's database before `end`, or 0. A flush that may have been refused counts only if the row is gone. */
   #flushedBefore(end: Place, group: GroupId, name: string, isGone: boolean): Place {
-    const own = databaseOf(Number.parseInt(name, 10) as Slot);
+    const own = databaseOf(slotOfName(name));
     const isOf = ({ place, database = own, mayBeRefused = false }: Flush): boolean =>
       place < end && database === own && (isGone || !mayBeRefused);
     return this.#flushes.get(group)?.findLast(isOf)?.place ?? 0;
@@ -150,9 +199,12 @@ export class AppliedRows {
       const where = `${node}: group ${group}, applied ${applied}${done === 0 ? "" : ` and ${done} commands`}`;
       const end = (applied + 1) * PLACES + done;
       checkDerived(where, keyspace);
-      keyspace.pages.check(where);
+      const { slots } = keyspace;
+      keyspace.pages.check(where, slots);
+      for (const [name, { slot }] of rows) if (slots?.ownsRow(where, slot, `key ${name}`) === false) rows.delete(name);
       if (this.#unknown.has(group)) continue;
       for (const [name, versions] of this.#versions.get(group) ?? []) {
+        if (slots?.owns(slotOfName(name)) === false) continue;
         const flushed = this.#flushedBefore(end, group, name, !rows.has(name));
         const last = versions.findLast(({ place }) => place < end);
         const expected = last === undefined || last.place < flushed ? undefined : last.row;
@@ -162,7 +214,9 @@ export class AppliedRows {
         if (last !== undefined && last.place === flushed - (flushed % PLACES)) continue;
         // A key with a TTL is deleted when log time passes its expiry, not by a recorded command.
         if (expected !== undefined && expected.expiresAtMs !== 0) continue;
-        if (expected === undefined ? found === undefined || found.expires : found?.version === expected.version) {
+        const hasVersion =
+          found !== undefined && (expected?.version === IMPORTED || found.version === expected?.version);
+        if (expected === undefined ? found === undefined || found.expires : hasVersion) {
           if (found === undefined || expected === undefined) continue;
           if (this.#checksum(found.payload) === expected.checksum) continue;
         }
@@ -223,7 +277,7 @@ function nextFieldExpiryOf(kind: number, payload: Uint8Array): number {
 }
 
 const describeRow = (row: { readonly version: number } | undefined): string =>
-  row === undefined ? "missing" : `of version ${row.version}`;
+  row === undefined ? "missing" : row.version === IMPORTED ? "as on its previous shard" : `of version ${row.version}`;
 const broken = (detail: string): Violation => new Violation("the applied index is atomic with its data", detail);
 
 /** Decodes the keyspaces of an engine image. Only live keyspaces have `group` set. */
@@ -300,6 +354,7 @@ function readSystemRow(name: string, value: DataView, keyspace: FoundKeyspace): 
   if (name === POSITION) {
     if (value.getUint8(0) === WITHIN_ENTRY) keyspace.done = value.getUint16(value.byteLength - CRC_BYTES - 2, true);
   } else if (name === "values") keyspace.pages.nextId = number();
+  else if (name === "slots") keyspace.slots = new StoredSlots(value);
   else if (name === "exclusive-ids") keyspace.pages.firstExclusiveId = number();
   else if (name.startsWith(EXPIRING)) keyspace.expiring += number();
   else if (name.startsWith(WITH_FIELD_TTLS)) keyspace.withFieldTtls += number();

@@ -10,12 +10,14 @@ import {
   decodeCommandPart,
   decodeSessionNumber,
   EntryDecoder,
+  LOCK_CODEC,
   NO_CHAIN,
   NO_SESSION,
   Opcode,
   PREPARE_CODEC,
   SESSION_LIMITS,
   type SessionLimits,
+  type ShardChanges,
 } from "sherd/core/execution/state-machine";
 import { BOOTSTRAP, type Entry, EntryKind } from "sherd/core/raft";
 import { PLACES, type Place, type RowChange } from "../node/index.ts";
@@ -49,7 +51,7 @@ export interface EntryChanges {
   /** A SWAPDB may have been refused, so the model no longer knows the store's numbers of the databases. */
   hasUncertainSwap: boolean;
   /** The rows of the cross-shard batches that the entry finishes. */
-  readonly batches: { readonly place: Place; readonly rows: readonly RowChange[] }[];
+  readonly batches: { readonly place: Place; readonly rows: readonly RowChange[]; readonly changes: ShardChanges }[];
 }
 
 /** A command that had taken effect and was committed again, because its sender did not get the reply. */
@@ -73,6 +75,8 @@ interface Group {
   readonly places: Map<string, Place>;
   /** A batch of the coordinator has used clients' sessions here, which changes them in ways that the log does not show. */
   sharesSessions: boolean;
+  /** The shard has taken part in a move. It may refuse any command before it runs, and may have adopted sessions. */
+  movesSlots: boolean;
   /** The index at which each command took effect, by session and sequence number. */
   readonly firstIndexes: Map<string, number>;
   /** The retries in each entry, by entry index. */
@@ -94,7 +98,7 @@ interface Group {
  */
 export class SessionTable {
   readonly #groups: Map<GroupId, Group> = new Map();
-  readonly #twoPhase: TwoPhaseModel = new TwoPhaseModel();
+  readonly twoPhase: TwoPhaseModel = new TwoPhaseModel();
   readonly #limits: SessionLimits;
   readonly #clientLimits: ClientSessionLimits;
 
@@ -111,16 +115,22 @@ export class SessionTable {
     state.next += 1;
     if (entry.kind !== EntryKind.normal || entry.data.length === 0) return changes;
     const commands = commandsOf(state, entry, (command, place) => {
-      runOperation(state, command, place, changes, this.#twoPhase.mayHoldLocks(group));
-      state.sharesSessions ||= hasClientReplies(command);
-      const batch = this.#twoPhase.committed(group, entry.term, command);
+      runOperation(state, command, place, changes, this.twoPhase.mayHoldLocks(group));
+      state.movesSlots ||= isPartOfMove(command);
+      state.sharesSessions ||= state.movesSlots || hasClientReplies(command);
+      const batch = this.twoPhase.committed(group, entry.term, command);
       if (batch === undefined) return;
       for (const database of batch.flushes) changes.flushes.push({ place, database: state.databases[database] });
-      changes.batches.push({ place, rows: rowsOf(batch, place, state.databases) });
+      changes.batches.push({ place, rows: rowsOf(batch, place, state.databases), changes: batch });
       for (const pair of batch.swaps) swap(state.databases, ...pair);
     });
     state.commands.set(entry.index, commands);
     return changes;
+  }
+
+  /** The store's number of each of the clients' databases, after the group's last committed entry. */
+  databasesOf(group: GroupId): readonly number[] {
+    return this.#groupOf(group).databases;
   }
 
   /** The retries in a committed entry. */
@@ -172,6 +182,7 @@ export class SessionTable {
         referred: new Set(),
         places: new Map(),
         sharesSessions: false,
+        movesSlots: false,
         firstIndexes: new Map(),
         retries: new Map(),
         databases: Array.from({ length: DATABASES }, (_, number) => number),
@@ -186,8 +197,8 @@ export class SessionTable {
 }
 
 /** A command that is due may still be refused before it runs: in a broken chain, or if a batch has taken its number. */
-function mustRun({ referred, sharesSessions }: Group, { isDue, chain, number }: Logged): boolean {
-  if (!isDue || (chain !== NO_CHAIN && referred.has(chain))) return false;
+function mustRun({ referred, sharesSessions, movesSlots }: Group, { isDue, chain, number }: Logged): boolean {
+  if (!isDue || movesSlots || (chain !== NO_CHAIN && referred.has(chain))) return false;
   return !sharesSessions || (chain === NO_CHAIN && number === undefined);
 }
 
@@ -196,6 +207,11 @@ function mayRun({ referred, sharesSessions, places }: Group, { isDue, number }: 
   if (number === undefined) return isDue;
   return (isDue || sharesSessions || referred.size > 0) && (places.get(number) ?? place) >= place;
 }
+
+const isPartOfMove = ({ opcode, args }: CommandView): boolean =>
+  opcode === Opcode.importRows ||
+  opcode === Opcode.importRowsGrowing ||
+  (opcode === Opcode.lock && LOCK_CODEC.decode(args[0] as Uint8Array).range !== undefined);
 
 const hasClientReplies = ({ opcode, args }: CommandView): boolean =>
   (opcode === Opcode.prepare || opcode === Opcode.prepareGrowing) &&

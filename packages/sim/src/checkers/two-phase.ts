@@ -33,6 +33,8 @@ const broken = (detail: string): Violation => new Violation("a batch commits in 
 export class TwoPhaseModel {
   readonly #shards: Map<GroupId, Shard> = new Map();
   readonly #decided: Set<string> = new Set();
+  /** Called for each commit record, with the changes that the batch has prepared in each shard. */
+  onDecided: ((batch: ReadonlyMap<GroupId, ShardChanges>) => void) | undefined;
 
   /**
    * Takes each committed command once, in log order. `term` is that of its entry. For a `finish` that applies a batch, it
@@ -70,6 +72,11 @@ export class TwoPhaseModel {
       if (compareBatchIds(batch, this.#shardOf(group).finished) > 0) continue;
       throw broken(`batch ${name} is committed after group ${group} has discarded it`);
     }
+    const prepared = [...this.#shards].flatMap(([group, shard]) => {
+      const changes = shard.prepared.get(name)?.changes;
+      return changes === undefined ? [] : [[group, changes] as const];
+    });
+    this.onDecided?.(new Map(prepared));
   }
 
   #finish(group: GroupId, bytes: Uint8Array): ShardChanges | undefined {

@@ -22,7 +22,7 @@ const ABSENCE_MS = [50, 2_000] as const;
 
 type Strike = (context: FaultContext, victim: SimHost, forMs: number) => void;
 
-const STRIKES: Readonly<Record<string, Strike>> = {
+export const STRIKES: Readonly<Record<string, Strike>> = {
   crash: (context, victim, forMs) => crash(context, victim, "process", forMs),
   "power failure": (context, victim, forMs) => crash(context, victim, "power", forMs),
   isolation: (context, { name }, forMs) => separate(context, [name], forMs),

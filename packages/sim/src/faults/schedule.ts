@@ -5,6 +5,7 @@ import { batchFaults } from "./batch-faults.ts";
 import { clockFaults } from "./clock-faults.ts";
 import { diskFaults } from "./disk-faults.ts";
 import type { Fault, FaultInputs, FaultSeries } from "./fault.ts";
+import { moveFaults } from "./move-faults.ts";
 import { networkFaults } from "./network-faults.ts";
 import { operatorActions } from "./operators.ts";
 import { processFaults } from "./process-faults.ts";
@@ -22,7 +23,12 @@ const randomFaults: Readonly<Record<string, Fault>> = {
 };
 
 /** All faults, by kind. */
-export const FAULTS: Readonly<Record<string, Fault>> = { ...randomFaults, ...targetedFaults, ...batchFaults };
+export const FAULTS: Readonly<Record<string, Fault>> = {
+  ...randomFaults,
+  ...targetedFaults,
+  ...batchFaults,
+  ...moveFaults,
+};
 
 /** All kinds except the targeted ones. */
 export const FAULT_KINDS: readonly string[] = Object.keys(randomFaults);

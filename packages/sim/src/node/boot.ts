@@ -195,6 +195,7 @@ export class Boot {
         commandOf: observeCommands(
           sabotage?.commands?.(commandByOpcode, () => env.wallMs()) ?? commandByOpcode,
           watcher,
+          () => events.components,
         ),
         scripts: this.#options.scripts,
         bootstrapped,
@@ -213,6 +214,7 @@ export class Boot {
         },
         admissionLimits: sizes.admission,
         largeRequests: sizes.largeRequests,
+        moveLimits: sizes.moves,
         // Commands are short here, so a node counts as busy much sooner.
         busyLimits: { noticeMs: 10, clockCheckBytes: 8_192 },
       },
@@ -297,6 +299,10 @@ class LateEvents implements LogHandler, PeersHandler {
 
   constructor(options: BootOptions) {
     this.#options = options;
+  }
+
+  get components(): Node["components"] | undefined {
+    return this.#components;
   }
 
   attach(node: Node): void {

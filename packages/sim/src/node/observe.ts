@@ -1,4 +1,4 @@
-import { crc32, LEVEL_1, latin1, type Slot } from "sherd/core/base";
+import { assert, crc32, type GroupId, LEVEL_1, latin1, type Slot } from "sherd/core/base";
 import type { PeerLinks } from "sherd/core/env";
 import {
   type CollectionPages,
@@ -10,6 +10,7 @@ import {
   slotFor,
   type TransactionSlices,
 } from "sherd/core/execution/commands";
+import type { ShardPages } from "sherd/core/execution/state-machine";
 import type { Node } from "sherd/core/node";
 import type { Row } from "sherd/core/storage/store";
 import { type Coverage, Violation } from "../world/index.ts";
@@ -20,15 +21,26 @@ import { type NodeWatcher, PLACES, REFERRED, type RowChange, storedRow } from ".
 
 type Run = NonNullable<CommandSpec["run"]>;
 
+type ComponentsOf = () => Node["components"] | undefined;
+
+/** Finds the shard that is running a command. The slot does not tell, because slots move. */
+function groupOf({ pages }: CommandContext, componentsOf: ComponentsOf): GroupId {
+  const { ownership } = pages as ShardPages;
+  const replicas = [...(componentsOf()?.replicas.values() ?? [])];
+  const replica = replicas.find(({ stateMachine }) => stateMachine.slotSource?.ownership === ownership);
+  assert(replica !== undefined, "a command runs on a replica of its node");
+  return replica.group;
+}
+
 /** Wraps the command table so that the watcher sees the rows and the reply of every write. */
-export function observeCommands(commandOf: CommandOf, watcher: NodeWatcher): CommandOf {
+export function observeCommands(commandOf: CommandOf, watcher: NodeWatcher, componentsOf: ComponentsOf): CommandOf {
   const observed = new Map<number, CommandSpec>();
   return (opcode) => {
     const spec = commandOf(opcode);
     if (spec?.run === undefined || !spec.flags.includes("write")) return spec;
     let shown = observed.get(opcode);
     if (shown === undefined) {
-      shown = { ...spec, run: observeRun(spec.name, spec.run, watcher) };
+      shown = { ...spec, run: observeRun(spec.name, spec.run, watcher, componentsOf) };
       observed.set(opcode, shown);
     }
     return shown;
@@ -71,7 +83,7 @@ function watched(context: CommandContext): Watched {
   return { context: watchContext(context, rows, changes), rows, changes };
 }
 
-function observeRun(name: string, run: Run, watcher: NodeWatcher): Run {
+function observeRun(name: string, run: Run, watcher: NodeWatcher, componentsOf: ComponentsOf): Run {
   /** The recordings of transactions that are suspended between two time slices. */
   const begun = new WeakMap<TransactionSlices, Watched>();
   return (context, slot, args) => {
@@ -90,7 +102,7 @@ function observeRun(name: string, run: Run, watcher: NodeWatcher): Run {
       const isReferred = reply === NOT_RESIDENT && isReferredBy(context);
       const effect = isReferred ? REFERRED : `${JSON.stringify(reply, asText)} ${context.nowMs} ${rows.join(" ")}`;
       const place = context.level === LEVEL_1 ? context.version * PLACES : context.version;
-      watcher.onEffect(place, context.level, slot, name, effect, changes);
+      watcher.onEffect(place, context.level, groupOf(context, componentsOf), name, effect, changes);
     }
     return reply;
   };

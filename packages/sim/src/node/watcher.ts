@@ -1,4 +1,4 @@
-import { crc32, type Level, type Slot } from "sherd/core/base";
+import { crc32, type GroupId, type Level, type Slot } from "sherd/core/base";
 import type { Node } from "sherd/core/node";
 import { nextExpiryOf } from "sherd/core/storage/btree";
 import { type Row, RowKind } from "sherd/core/storage/store";
@@ -37,7 +37,7 @@ export interface NodeWatcher extends RaftWatcher {
   onEffect(
     place: Place,
     level: Level,
-    slot: Slot,
+    group: GroupId,
     command: string,
     effect: string,
     changes: readonly RowChange[],

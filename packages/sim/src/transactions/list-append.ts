@@ -106,7 +106,8 @@ export class ListAppend {
   }
 
   *#open(session: Session): Program {
-    session.sequence += 1;
+    // Only a session with a base of at least 2^32 follows its slots to another shard. No other client has such a base.
+    session.sequence = (Math.floor(session.sequence / 2 ** 32) + 1.5) * 2 ** 32;
     const result = yield* sendOne(this.#options, [["sherd.open", session.key, String(session.sequence)]]);
     if (result.outcome === "done") session.id = Number(result.reply);
   }

@@ -134,7 +134,8 @@ class Lane {
   }
 
   #open(operation: Operation, scope: number): void {
-    const base = 1 + this.#random.below(1_000_000);
+    // Only a session with a base of at least 2^32 follows its slots to another shard.
+    const base = (1 + this.#random.below(1_000_000)) * 2 ** 32;
     const bytes = encodeCommand(["SHERD.OPEN", operation.keys[0] as string, String(base)]);
     const again = (): void => this.#later(() => this.#begin(operation));
     this.#line.ask(bytes, again, (reply) => {

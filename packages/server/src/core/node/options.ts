@@ -7,6 +7,7 @@ import type { ShardLimits } from "../execution/state-machine/index.ts";
 import type { RaftCore } from "../raft/index.ts";
 import type { ClusterMap, DirectoryLevels, NodeInfo } from "../replication/cluster/index.ts";
 import type { BusyLimits } from "../replication/leadership/index.ts";
+import type { MoveLimits } from "../replication/replica/index.ts";
 import type { Store } from "../storage/store/index.ts";
 import type { Log } from "../storage/wal/index.ts";
 
@@ -34,6 +35,7 @@ export interface NodeOptions {
   readonly largeRequests?: LargeRequestLimits | undefined;
   /** A shard without slots and rows is removed after this time. Defaults to the lifetime of an idle session. */
   readonly emptyShardMs?: number | undefined;
+  readonly moveLimits?: MoveLimits | undefined;
   readonly busyLimits?: BusyLimits | undefined;
   /** The memory that a cross-shard batch may use for the rows that it reads, while this node is the coordinator. */
   readonly batchBytesMax?: number | undefined;

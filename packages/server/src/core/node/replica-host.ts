@@ -66,6 +66,7 @@ export class ReplicaHost implements HostingNode {
   readonly store: Store;
   readonly admission: AdmissionControl;
   readonly largeRequests: LargeRequestLimits;
+  readonly moveLimits: NodeOptions["moveLimits"];
   readonly transferLocks: TransferLocks = new TransferLocks();
   /** All shards on this node count into these two. */
   readonly slotLoad: SlotLoad = new SlotLoad();
@@ -83,6 +84,7 @@ export class ReplicaHost implements HostingNode {
     this.store = options.store;
     this.admission = deps.admission;
     this.largeRequests = deps.largeRequests;
+    this.moveLimits = options.moveLimits;
     this.#options = options;
     this.#deps = deps;
   }

@@ -125,6 +125,7 @@ export function wireNode(options: NodeOptions): NodeComponents {
     scripts: () => host.scripts,
     proposeEdit: (edit, complete) => mapChanges.proposeEdit(edit, complete),
     commandLimits: options.shardLimits?.command ?? COMMAND_LIMITS,
+    moveLimits: options.moveLimits,
     batchBytesMax: options.batchBytesMax ?? BATCH_BYTES_DEFAULT,
   });
   const requests: Requests = new Requests({ ...base, hints, upgrade, coordinator }, commandOf, warnings);

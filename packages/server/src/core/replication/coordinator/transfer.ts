@@ -18,18 +18,14 @@ import {
   TRANSFER_STEP_CODEC,
   VOTE_CODEC,
 } from "../../execution/state-machine/index.ts";
+import { MOVE_LIMITS, type MoveLimits } from "../replica/index.ts";
 import type { Participants } from "./participants.ts";
 import type { Task, TaskMutex } from "./tasks.ts";
 import { type CoordinatorCounts, type CoordinatorDependencies } from "./types.ts";
 
-/** The handover begins when the changed rows fit into about one chunk. */
-const HANDOVER_BACKLOG = 256;
-/** Writers are paused at this backlog even before the scan is over. */
-const PAUSING_BACKLOG = 500_000;
 /** After the scan, the backlog must shrink by a tenth within this many chunks. Otherwise the writers are faster than the copy. */
 const PROGRESS_CHUNKS = 8;
-/** The range is locked for this long at first. The time doubles with every pause that gains nothing. */
-const PAUSE_MS_MIN = 100;
+/** The longest time for which the range is locked. */
 const PAUSE_MS_MAX = 3_200;
 
 const NO_ROWS = CHANGES_CODEC.encode(NO_CHANGES);
@@ -66,6 +62,7 @@ export class Transfer implements TransferProgress {
   readonly #services: TransferServices;
   readonly #isWanted: () => boolean;
   readonly #id: BatchId;
+  readonly #limits: MoveLimits;
   #chunk = 0;
   /** The backlog that the last chunk has reported. */
   #backlog = 0;
@@ -81,6 +78,7 @@ export class Transfer implements TransferProgress {
     this.from = job.from;
     this.to = job.to;
     this.#services = services;
+    this.#limits = services.deps.moveLimits ?? MOVE_LIMITS;
     this.#isWanted = isWanted;
     this.#id = services.nextId();
   }
@@ -96,10 +94,10 @@ export class Transfer implements TransferProgress {
   }
 
   *#move(from: GroupId): Task<boolean> {
-    let pauseMs = PAUSE_MS_MIN;
+    let pauseMs = this.#limits.pauseMsMin;
     let afterLastPause = Number.POSITIVE_INFINITY;
     for (;;) {
-      if (!(yield* this.#copyWhileGaining(pauseMs > PAUSE_MS_MIN ? 1 : PROGRESS_CHUNKS))) return false;
+      if (!(yield* this.#copyWhileGaining(pauseMs > this.#limits.pauseMsMin ? 1 : PROGRESS_CHUNKS))) return false;
       const outcome = yield* this.#services.mutex.run(this.#pause(from, pauseMs));
       if (outcome !== "behind") return outcome === "handed over";
       mark("move: writers paused without a handover");
@@ -115,7 +113,7 @@ export class Transfer implements TransferProgress {
       const chunk = yield* this.#pacedStep();
       if (chunk === undefined) return false;
       const { isScanned, backlog } = chunk;
-      if (backlog >= PAUSING_BACKLOG || (isScanned && backlog <= HANDOVER_BACKLOG)) return true;
+      if (backlog >= this.#limits.pausingBacklog || (isScanned && backlog <= this.#limits.handoverBacklog)) return true;
       if (!isScanned) continue;
       if (backlog <= 0.9 * reference || backlog <= reference - chunks * chunk.rows * 0.25)
         [reference, left] = [backlog, chunks];

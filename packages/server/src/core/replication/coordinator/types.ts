@@ -4,7 +4,7 @@ import { type Reply } from "../../execution/commands/index.ts";
 import type { ScriptDependencies } from "../../execution/scripting/index.ts";
 import type { CommandLimits } from "../../execution/state-machine/index.ts";
 import { type CurrentMap, type MapEdit } from "../cluster/index.ts";
-import type { Replica, Request, Rerouted } from "../replica/index.ts";
+import type { MoveLimits, Replica, Request, Rerouted } from "../replica/index.ts";
 
 /** What the coordinator needs of its node. */
 export interface CoordinatorDependencies {
@@ -26,6 +26,8 @@ export interface CoordinatorDependencies {
   readonly commandLimits: CommandLimits;
   /** The memory that one batch may use for the rows that it reads. */
   readonly batchBytesMax: number;
+  /** Defaults to the production limits. */
+  readonly moveLimits?: MoveLimits | undefined;
   readonly warnings: Pick<RateLimitedLog, "log">;
 }
 

@@ -16,6 +16,7 @@
  * This folder does not find leaders (`leadership/` and `routing/` do). It does not keep time or write the WAL: the node
  * does that for all of its replicas.
  */
+export { MOVE_LIMITS, type MoveLimits } from "./move-limits.ts";
 export { positionWithoutRows, type RecoveryPlan, recoverGroup } from "./recover.ts";
 export { type HostingNode, Replica } from "./replica.ts";
 export { SlotLoad } from "./slot-load.ts";

@@ -76,7 +76,7 @@ export class KeyReads {
   constructor(node: NodeServices, replica: ReadReplica) {
     this.#node = node;
     this.#replica = replica;
-    this.exports = new SlotExports(node.env, node.store, replica);
+    this.exports = new SlotExports(node, replica);
     this.#places = new ScanCursors(node.env);
     this.waits = new BlockedClients(node.env, () => replica.stateMachine);
   }

@@ -10,9 +10,6 @@ import {
 import { PAGE_NAME_BYTES } from "../../execution/state-machine/index.ts";
 import type { KeyCursor, Keyspace, RowNeed, Store } from "../../storage/store/index.ts";
 
-/** The names that one step of a scan reads. */
-const SCAN_STEP_ROWS = 4_096;
-
 /** Names a key's row or a page: one character for the database and the kind, one for the slot, and then the name. */
 export type RowName = string;
 
@@ -39,11 +36,13 @@ export class RangeScan {
   readonly #store: Store;
   readonly #keyspace: Keyspace;
   readonly #range: SlotRange;
+  readonly #stepRows: number;
   /** Counts the parts that are done: the keys of database 0, its pages, the keys of database 1, and so on. */
   #part = 0;
   #after: KeyCursor | undefined;
 
-  constructor(store: Store, keyspace: Keyspace, range: SlotRange) {
+  constructor(store: Store, keyspace: Keyspace, range: SlotRange, stepRows: number) {
+    this.#stepRows = stepRows;
     this.#store = store;
     this.#keyspace = keyspace;
     this.#range = range;
@@ -64,7 +63,7 @@ export class RangeScan {
       return this.fill(done);
     }
     const after = this.#after ?? { slot: toSlot(this.#range.from), key: undefined };
-    const range = { after, toSlot: toSlot(this.#range.to), keysMax: SCAN_STEP_ROWS, withExpiries: false, ofPages };
+    const range = { after, toSlot: toSlot(this.#range.to), keysMax: this.#stepRows, withExpiries: false, ofPages };
     this.#store.keys(database, range, (page) => {
       if (page === undefined) return done(false);
       for (const { slot, key } of page.keys) {

@@ -15,23 +15,11 @@ import {
   type ValueChange,
   valueIdOfPage,
 } from "../../execution/state-machine/index.ts";
-import {
-  type Keyspace,
-  NEVER_MS,
-  newRow,
-  type RowNeed,
-  type RowObserver,
-  type Store,
-} from "../../storage/store/index.ts";
+import { type Keyspace, NEVER_MS, newRow, type RowNeed, type RowObserver } from "../../storage/store/index.ts";
+import { MOVE_LIMITS, type MoveLimits } from "./move-limits.ts";
 import { isMovedPage, nameOf, needOf, RangeScan, type RowName, slotForClients } from "./range-scan.ts";
+import type { NodeServices } from "./types.ts";
 
-/** A chunk ends with the row that reaches this size, or after this many rows. */
-const CHUNK_BYTES: number = 1024 * 1024;
-const CHUNK_ROWS_MAX = 2_048;
-/** The size of rows is unknown at first, so the first chunk has few. */
-const CHUNK_ROWS_MIN = 16;
-/** From this backlog on, every second chunk takes changed rows although the scan is not over. */
-const BACKLOG_INTERLEAVED = 65_536;
 /** The export fails at this backlog, which takes about 200 MiB. The coordinator slows the writers down long before. */
 const BACKLOG_MAX = 2_000_000;
 /** A handover reads the garbage collection queues while the range is locked, so it waits until they are this short. */
@@ -43,6 +31,8 @@ const NOT_EXPORTING = errorReply(
   "CONFLICT",
   "this replica does not know the transfer, or a flush or a swap has ended it",
 );
+
+type ExportingNode = Pick<NodeServices, "env" | "store" | "moveLimits">;
 
 interface Exporter {
   readonly stateMachine: StateMachine;
@@ -67,13 +57,17 @@ class SlotExport implements RowObserver {
   readonly #env: Pick<Env, "latin1">;
   readonly #changed: Set<RowName> = new Set();
   #isBroken = false;
-  #rowsPerChunk = CHUNK_ROWS_MIN;
+  readonly #limits: MoveLimits;
+  #rowsPerChunk: number;
   /** The latest chunk. It is kept, because its reply may be lost. */
   #chunk = 0;
   #reply: Reply | undefined;
   #waiters: ((reply: Reply) => void)[] = [];
 
-  constructor(env: Pick<Env, "latin1">, store: Store, replica: Exporter, source: SlotSource, step: TransferStep) {
+  constructor(node: ExportingNode, replica: Exporter, source: SlotSource, step: TransferStep) {
+    const { env, store, moveLimits = MOVE_LIMITS } = node;
+    this.#limits = moveLimits;
+    this.#rowsPerChunk = moveLimits.chunkRowsMin;
     this.transfer = step.transfer;
     this.#env = env;
     this.#step = step;
@@ -82,7 +76,7 @@ class SlotExport implements RowObserver {
     this.#keyspace = replica.keyspace;
     this.#source = source;
     this.#numbers = source.databaseNumbers;
-    this.#scan = new RangeScan(store, replica.keyspace, step.range);
+    this.#scan = new RangeScan(store, replica.keyspace, step.range, moveLimits.scanStepRows);
     // During a cleanup, only the cleanup itself changes the range.
     if (!step.isCleanup) this.#keyspace.observer = this;
   }
@@ -137,13 +131,14 @@ class SlotExport implements RowObserver {
 
   #produce(step: TransferStep, isFetched = false): void {
     if (!this.#isValid) return this.#answer(NOT_EXPORTING);
-    const takesChanged = this.#scan.isOver || (this.#changed.size >= BACKLOG_INTERLEAVED && step.chunk % 2 === 0);
+    const { chunkBytes, chunkRowsMin, chunkRowsMax, interleavingBacklog } = this.#limits;
+    const takesChanged = this.#scan.isOver || (this.#changed.size >= interleavingBacklog && step.chunk % 2 === 0);
     const names = takesChanged ? this.#changed : this.#scan.names;
     const chunk = new ChunkBuilder(this.#keyspace, this.#numbers, step.isCleanup);
     const taken: RowName[] = [];
     const missing: RowNeed[] = [];
     for (const name of names) {
-      if (chunk.bytes >= CHUNK_BYTES || taken.length + missing.length >= this.#rowsPerChunk) break;
+      if (chunk.bytes >= chunkBytes || taken.length + missing.length >= this.#rowsPerChunk) break;
       const need = needOf(name);
       if (chunk.add(need)) taken.push(name);
       else missing.push(need);
@@ -151,9 +146,9 @@ class SlotExport implements RowObserver {
     if (missing.length > 0 && (!isFetched || taken.length === 0))
       return this.#fetch(missing, () => this.#produce(step, true));
     for (const name of taken) names.delete(name);
-    const fitting = Math.ceil((taken.length * CHUNK_BYTES) / Math.max(1, chunk.bytes));
+    const fitting = Math.ceil((taken.length * chunkBytes) / Math.max(1, chunk.bytes));
     if (taken.length > 0)
-      this.#rowsPerChunk = Math.max(CHUNK_ROWS_MIN, Math.min(CHUNK_ROWS_MAX, 4 * this.#rowsPerChunk, fitting));
+      this.#rowsPerChunk = Math.max(chunkRowsMin, Math.min(chunkRowsMax, 4 * this.#rowsPerChunk, fitting));
     this.#complete(step, chunk.encode(), taken.length);
   }
 
@@ -212,14 +207,12 @@ class ChunkBuilder {
 
 /** Answers the coordinator's requests for chunks. A replica has one export at a time, which lives only in its memory. */
 export class SlotExports {
-  readonly #env: Pick<Env, "latin1" | "monotonicMs">;
-  readonly #store: Store;
+  readonly #node: ExportingNode;
   readonly #replica: Exporter;
   #current: SlotExport | undefined;
 
-  constructor(env: Pick<Env, "latin1" | "monotonicMs">, store: Store, replica: Exporter) {
-    this.#env = env;
-    this.#store = store;
+  constructor(node: ExportingNode, replica: Exporter) {
+    this.#node = node;
     this.#replica = replica;
   }
 
@@ -229,12 +222,12 @@ export class SlotExports {
     const order = this.#current === undefined ? 1 : compareBatchIds(step.transfer, this.#current.transfer);
     if (order > 0 && step.chunk === 1 && source !== undefined) {
       this.#current?.close();
-      this.#current = new SlotExport(this.#env, this.#store, this.#replica, source, step);
+      this.#current = new SlotExport(this.#node, this.#replica, source, step);
     } else if (order !== 0 || this.#current === undefined) {
       mark("move: export unknown");
       return done(NOT_EXPORTING);
     }
-    this.#current.usedMs = this.#env.monotonicMs();
+    this.#current.usedMs = this.#node.env.monotonicMs();
     this.#current.next(step, done);
   }
 

@@ -16,6 +16,7 @@ import type { RaftCore } from "../../raft/index.ts";
 import type { Keyspace, Store } from "../../storage/store/index.ts";
 import type { Log } from "../../storage/wal/index.ts";
 import type { SlotLoad } from "./slot-load.ts";
+import type { MoveLimits } from "./move-limits.ts";
 
 /** One command of a client while the node handles it. */
 export interface Request {
@@ -79,6 +80,8 @@ export interface NodeServices {
   readonly admission: AdmissionControl;
   readonly largeRequests: LargeRequestLimits;
   readonly slotLoad: SlotLoad;
+  /** Defaults to the production limits. */
+  readonly moveLimits?: MoveLimits | undefined;
   /** Expired keys are deleted in the background, even if no command accesses them. */
   readonly activeExpiry: boolean;
   /**

@@ -1,0 +1,29 @@
+/** The sizes and thresholds of moving slots. The *backlog* is the number of rows that have changed since they were copied. */
+export interface MoveLimits {
+  /** A chunk ends with the row that reaches this size, or after `chunkRowsMax` rows. */
+  readonly chunkBytes: number;
+  readonly chunkRowsMax: number;
+  /** The size of rows is unknown at first, so the first chunk has few. */
+  readonly chunkRowsMin: number;
+  /** The names that one step of a scan reads. */
+  readonly scanStepRows: number;
+  /** The handover begins when the changed rows fit into about one chunk. */
+  readonly handoverBacklog: number;
+  /** From this backlog on, every second chunk takes changed rows although the scan is not over. */
+  readonly interleavingBacklog: number;
+  /** Writers are paused at this backlog even before the scan is over. */
+  readonly pausingBacklog: number;
+  /** The range is locked for this long at first. The time doubles with every pause that gains nothing. */
+  readonly pauseMsMin: number;
+}
+
+export const MOVE_LIMITS: MoveLimits = {
+  chunkBytes: 1024 * 1024,
+  chunkRowsMax: 2_048,
+  chunkRowsMin: 16,
+  scanStepRows: 4_096,
+  handoverBacklog: 256,
+  interleavingBacklog: 65_536,
+  pausingBacklog: 500_000,
+  pauseMsMin: 100,
+};

@@ -1,0 +1,163 @@
+import { type GroupId, SLOT_COUNT, type SlotRange } from "sherd/core/base";
+import type { Reply } from "sherd/core/execution/commands";
+import type { Node } from "sherd/core/node";
+import {
+  allShardsOf,
+  type ClusterMap,
+  coordinatorOf,
+  layoutOf,
+  type ReshardOrder,
+  type SlotAssignment,
+} from "sherd/core/replication/cluster";
+import type { Handovers } from "./checkers/index.ts";
+import type { SimHost, SimProcess } from "./node/index.ts";
+import { type Random, Violation, type World } from "./world/index.ts";
+
+const STEP_MS = [50, 600] as const;
+const SHARDS_MAX = 4;
+/** A range reaches this many slots beyond a slot in use, on each side. */
+const RANGE_MARGINS = [0, 0, 40, 1_000, 1_000] as const;
+const BYTES_PER_SECOND = [50_000, 10_000_000] as const;
+const POLL_MS = 100;
+/** After the faults, an order must end or have its next handover within this time. */
+const PROGRESS_MS = 60_000;
+
+/**
+ * A simulated operator that changes the number of shards and moves ranges with keys in use. It sometimes cancels an order
+ * that is being carried out, or replaces it.
+ */
+export class Resharding {
+  readonly #world: World;
+  readonly #random: Random;
+  readonly #handovers: Handovers;
+  readonly #hosts: () => readonly SimHost[];
+  /** The requests that have no reply yet. */
+  readonly #open: Set<{ readonly host: SimHost; readonly process: SimProcess }> = new Set();
+  #isOver = false;
+
+  constructor(world: World, handovers: Handovers, hosts: () => readonly SimHost[]) {
+    this.#world = world;
+    this.#random = world.random.stream("resharding");
+    this.#handovers = handovers;
+    this.#hosts = hosts;
+  }
+
+  start(): void {
+    this.#world.after(this.#random.between(...STEP_MS), () => {
+      if (this.#isOver) return;
+      this.#step(this.#random.pick(this.#hosts()));
+      this.start();
+    });
+  }
+
+  end(): void {
+    this.#isOver = true;
+  }
+
+  #step(host: SimHost): void {
+    const map = host.node?.map;
+    if (map === undefined || coordinatorOf(map) === undefined) return;
+    if (map.reshard === undefined) return this.#order(host, map);
+    const choice = this.#random.fraction();
+    if (choice < 0.06) this.#send(host, "cancel", "", (node, done) => node.cancelReshard(done));
+    else if (choice < 0.12) {
+      const { range, to } = this.#drawMove(map);
+      const edit = { expected: map.version, reshard: { ...map.reshard, target: [{ ...range, group: to }] } };
+      this.#send(host, "replace", edit, (node, done) => node.components.mapChanges.proposeEdit(edit, done));
+    }
+  }
+
+  #order(host: SimHost, map: ClusterMap): void {
+    const order: ReshardOrder =
+      map.shards.length === 1 || this.#random.chance(0.2)
+        ? { kind: "shards", count: 1 + this.#random.below(SHARDS_MAX) }
+        : { kind: "range", ...this.#drawMove(map) };
+    const request = { order, bytesPerSecond: this.#random.pick(BYTES_PER_SECOND) };
+    this.#send(host, order.kind, request, (node, done) => node.reshard(request, done));
+  }
+
+  /** Slot 0 is special, because the garbage collection queues are stored in it. */
+  #drawMove(map: ClusterMap): { readonly range: SlotRange; readonly to: GroupId } {
+    const [random, { recentSlots }] = [this.#random, this.#handovers];
+    const slot = recentSlots.length === 0 || random.chance(0.1) ? 0 : random.pick(recentSlots);
+    const margin = random.pick(RANGE_MARGINS);
+    const owner = layoutOf(map).find(({ to }) => to >= slot)?.group as GroupId;
+    const others = allShardsOf(map).filter(({ group }) => group !== owner && group !== coordinatorOf(map));
+    return {
+      range: { from: Math.max(0, slot - margin), to: Math.min(SLOT_COUNT - 1, slot + margin) },
+      to: others.length === 0 ? owner : random.pick(others).group,
+    };
+  }
+
+  #send(host: SimHost, kind: string, detail: unknown, send: (node: Node, done: (reply: Reply) => void) => void): void {
+    const { process, node } = host;
+    if (process === undefined || node === undefined) return;
+    const request = { host, process };
+    this.#open.add(request);
+    this.#world.trace.event(`operator at ${host.name}: reshard ${kind} ${JSON.stringify(detail)}`);
+    process.run(() => {
+      send(node, (reply) => {
+        this.#open.delete(request);
+        this.#world.trace.event(`operator hears ${reply.type === "error" ? reply.text : "OK"}`);
+        this.#world.coverage.count(`reshard: ${kind} ${reply.type === "error" ? "refused" : "accepted"}`);
+      });
+      node.requestIteration();
+    });
+  }
+
+  /**
+   * Waits until the last order is carried out, and checks the result. Call it once the cluster has recovered. If no slot
+   * has moved so far, for example because the upgrade has only just ended, it gives one more order.
+   */
+  finish(hosts: readonly SimHost[]): void {
+    const newestMap = (): ClusterMap | undefined =>
+      hosts.flatMap(({ node }) => node?.map ?? []).sort((one, other) => other.version - one.version)[0];
+    const isQuiet = (): boolean => [...this.#open].every(({ host, process }) => host.process !== process);
+    let target: readonly SlotAssignment[] = [];
+    this.#await(hosts, () => {
+      const [map, host] = [newestMap(), this.#random.pick(hosts)];
+      if (map === undefined || !isQuiet()) return "the operator has no reply";
+      target = map.reshard?.target ?? target;
+      if (map.reshard !== undefined) return `the map still has the order ${JSON.stringify(map.reshard)}`;
+      if (this.#handovers.all.length > 0) return this.#disagreement(hosts);
+      this.#order(host, map);
+      return "no slot has moved";
+    });
+    const { owners } = this.#handovers;
+    const missed = target.find(({ from, to, group }) => owners.slice(from, to + 1).some((owner) => owner !== group));
+    if (missed !== undefined) throw unfinished(`the order has ended without ${JSON.stringify(missed)}`);
+  }
+
+  /** Describes a map or a replica that has not caught up with the handovers. */
+  #disagreement(hosts: readonly SimHost[]): string | undefined {
+    const { owners } = this.#handovers;
+    for (const { name, node } of hosts) {
+      if (node === undefined) return `${name} is not running`;
+      const wrong = layoutOf(node.map).find(({ from, to, group }) =>
+        owners.slice(from, to + 1).some((one) => one !== group),
+      );
+      if (wrong !== undefined) return `the map of ${name} has ${JSON.stringify(wrong)}`;
+      for (const { group, stateMachine } of node.replicas()) {
+        const ownership = stateMachine.slotSource?.ownership;
+        const foreign = ownership?.hasMoved === true ? ownership.report.foreign : [];
+        if (foreign.length > 0) return `shard ${group} on ${name} has not cleaned up ${JSON.stringify(foreign)}`;
+      }
+    }
+    return undefined;
+  }
+
+  #await(hosts: readonly SimHost[], problem: () => string | undefined): void {
+    const world = this.#world;
+    let [handovers, sinceMs] = [this.#handovers.all.length, world.nowMs];
+    for (let left = problem(); left !== undefined; left = problem()) {
+      if (this.#handovers.all.length > handovers) [handovers, sinceMs] = [this.#handovers.all.length, world.nowMs];
+      if (world.nowMs > sinceMs + PROGRESS_MS) {
+        const counts = hosts.map(({ node }) => JSON.stringify(node?.components.coordinator.counts));
+        throw unfinished(`after ${PROGRESS_MS} ms without a handover, ${left}. ${counts.join(" ")}`);
+      }
+      world.run(world.nowMs + POLL_MS);
+    }
+  }
+}
+
+const unfinished = (detail: string): Violation => new Violation("an order to move slots is carried out", detail);
