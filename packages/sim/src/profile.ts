@@ -90,7 +90,7 @@ export function drawProfile(random: Random, name = "default"): Profile {
     engine: random.stream("engine").chance(kind.leveldb) ? "leveldb" : "memory",
     engineMs: random.chance(0.3) ? [0.1, 120] : [0.02, 1.5],
     // A profile for the workloads over several shards leaves most of its steps to them.
-    clients: 3 + random.below(kind.transactions === 1 ? 1 : 8),
+    clients: 3 + random.below(kind.transactions === 1 || kind.moves === 1 ? 1 : 8),
     repeaters,
     transactions,
     moves: random.stream("moves").chance(kind.moves ?? 0),

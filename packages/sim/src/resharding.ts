@@ -13,11 +13,11 @@ import type { Handovers } from "./checkers/index.ts";
 import type { SimHost, SimProcess } from "./node/index.ts";
 import { type Random, Violation, type World } from "./world/index.ts";
 
-const STEP_MS = [50, 600] as const;
+const STEP_MS = [10, 100] as const;
 const SHARDS_MAX = 4;
 /** A range reaches this many slots beyond a slot in use, on each side. */
-const RANGE_MARGINS = [0, 0, 40, 1_000, 1_000] as const;
-const BYTES_PER_SECOND = [50_000, 10_000_000] as const;
+const RANGE_MARGINS = [0, 40, 40, 1_000] as const;
+const BYTES_PER_SECOND = [50_000, 10_000_000, 10_000_000, 10_000_000] as const;
 const POLL_MS = 100;
 /** After the faults, an order must end or have its next handover within this time. */
 const PROGRESS_MS = 60_000;
@@ -59,8 +59,8 @@ export class Resharding {
     if (map === undefined || coordinatorOf(map) === undefined) return;
     if (map.reshard === undefined) return this.#order(host, map);
     const choice = this.#random.fraction();
-    if (choice < 0.06) this.#send(host, "cancel", "", (node, done) => node.cancelReshard(done));
-    else if (choice < 0.12) {
+    if (choice < 0.02) this.#send(host, "cancel", "", (node, done) => node.cancelReshard(done));
+    else if (choice < 0.05) {
       const { range, to } = this.#drawMove(map);
       const edit = { expected: map.version, reshard: { ...map.reshard, target: [{ ...range, group: to }] } };
       this.#send(host, "replace", edit, (node, done) => node.components.mapChanges.proposeEdit(edit, done));
@@ -69,7 +69,7 @@ export class Resharding {
 
   #order(host: SimHost, map: ClusterMap): void {
     const order: ReshardOrder =
-      map.shards.length === 1 || this.#random.chance(0.2)
+      map.shards.length === 1 || this.#random.chance(0.1)
         ? { kind: "shards", count: 1 + this.#random.below(SHARDS_MAX) }
         : { kind: "range", ...this.#drawMove(map) };
     const request = { order, bytesPerSecond: this.#random.pick(BYTES_PER_SECOND) };

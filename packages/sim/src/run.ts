@@ -242,10 +242,10 @@ class Run {
     world.run(FAULTS_MS_MAX, () => this.#hasDoneEnough);
     this.#upgrade?.end();
     this.#members?.end();
-    this.#resharding?.end();
     this.#faults.stop();
     world.run(world.nowMs + SETTLE_MS);
     for (const client of this.#clients) client.stop();
+    this.#resharding?.end();
     this.#modelled.stop();
     this.#transactions?.stop();
     if (this.#faults.budget.budgetExceeded) return this.#checkHistories();

@@ -21,6 +21,7 @@ import {
 } from "./log-bugs.ts";
 import { memberBugs } from "./member-bugs.ts";
 import { modelBugs } from "./model-bugs.ts";
+import { moveBugs } from "./move-bugs.ts";
 import {
   entriesReused,
   followerReads,
@@ -488,6 +489,7 @@ export const bugs: readonly Bug[] = [
   },
   ...blockingReadBugs,
   ...crossShardBugs,
+  ...moveBugs,
   ...memberBugs,
   ...modelBugs,
   ...retryBugs,

@@ -13,7 +13,7 @@ import { replaceMethods, type Sabotage } from "../node/index.ts";
 import type { Bug } from "./bug.ts";
 
 /** Replaces methods of a production class. `change` gets an object with the original methods. */
-const patched = <Instance extends object>(
+export const patched = <Instance extends object>(
   { prototype }: { readonly prototype: Instance },
   change: (original: Instance) => Partial<Instance> & ThisType<Instance>,
 ): Sabotage => ({

@@ -25,6 +25,8 @@ import { Violation } from "../world/index.ts";
 import { ClientSessionModel } from "./client-sessions.ts";
 import { rowsOf, TwoPhaseModel } from "./two-phase.ts";
 
+const RANDOM_BASE_MIN = 2 ** 32;
+
 /** A minimal model of a node's session, without encoded replies, rows or an LRU list. */
 interface Session {
   /** The sequence numbers whose replies the sender may still ask for. */
@@ -77,6 +79,8 @@ interface Group {
   sharesSessions: boolean;
   /** The shard has taken part in a move. It may refuse any command before it runs, and may have adopted sessions. */
   movesSlots: boolean;
+  /** A prepare may have raised the log time, depending on its vote. So the model cannot tell when sessions expire. */
+  mayBeLater: boolean;
   /** The index at which each command took effect, by session and sequence number. */
   readonly firstIndexes: Map<string, number>;
   /** The retries in each entry, by entry index. */
@@ -118,6 +122,7 @@ export class SessionTable {
       runOperation(state, command, place, changes, this.twoPhase.mayHoldLocks(group));
       state.movesSlots ||= isPartOfMove(command);
       state.sharesSessions ||= state.movesSlots || hasClientReplies(command);
+      state.mayBeLater ||= preparedTimeOf(command) > state.logTimeMs;
       const batch = this.twoPhase.committed(group, entry.term, command);
       if (batch === undefined) return;
       for (const database of batch.flushes) changes.flushes.push({ place, database: state.databases[database] });
@@ -168,7 +173,22 @@ export class SessionTable {
       );
     }
     if (isReferred) state.referred.add(ran.chain);
-    else if (ran.number !== undefined) state.places.set(ran.number, place);
+    else if (ran.number !== undefined) {
+      state.places.set(ran.number, place);
+      this.#checkOneShard(group, ran.number);
+    }
+  }
+
+  /** A session with a random base moves with its slots, so its numbers are unique in the cluster. */
+  #checkOneShard(group: GroupId, number: string): void {
+    if (Number(number.split(" ")[1]) < RANDOM_BASE_MIN) return;
+    for (const [other, { places }] of this.#groups) {
+      if (other === group || !places.has(number)) continue;
+      throw new Violation(
+        "each command of a session takes effect once",
+        `${number} ran in groups ${other} and ${group}`,
+      );
+    }
   }
 
   #groupOf(id: GroupId): Group {
@@ -183,6 +203,7 @@ export class SessionTable {
         places: new Map(),
         sharesSessions: false,
         movesSlots: false,
+        mayBeLater: false,
         firstIndexes: new Map(),
         retries: new Map(),
         databases: Array.from({ length: DATABASES }, (_, number) => number),
@@ -197,16 +218,28 @@ export class SessionTable {
 }
 
 /** A command that is due may still be refused before it runs: in a broken chain, or if a batch has taken its number. */
-function mustRun({ referred, sharesSessions, movesSlots }: Group, { isDue, chain, number }: Logged): boolean {
-  if (!isDue || movesSlots || (chain !== NO_CHAIN && referred.has(chain))) return false;
+function mustRun(
+  { referred, sharesSessions, movesSlots, mayBeLater }: Group,
+  { isDue, chain, number }: Logged,
+): boolean {
+  if (!isDue || movesSlots || mayBeLater || (chain !== NO_CHAIN && referred.has(chain))) return false;
   return !sharesSessions || (chain === NO_CHAIN && number === undefined);
 }
 
 /** A command that was referred to the coordinator has not taken its number, so a retry may run, but only one. */
-function mayRun({ referred, sharesSessions, places }: Group, { isDue, number }: Logged, place: Place): boolean {
-  if (number === undefined) return isDue;
-  return (isDue || sharesSessions || referred.size > 0) && (places.get(number) ?? place) >= place;
+function mayRun(
+  { referred, sharesSessions, places, mayBeLater }: Group,
+  { isDue, number }: Logged,
+  place: Place,
+): boolean {
+  if (number === undefined) return isDue || mayBeLater;
+  return (isDue || sharesSessions || mayBeLater || referred.size > 0) && (places.get(number) ?? place) >= place;
 }
+
+const preparedTimeOf = ({ opcode, args }: CommandView): number =>
+  opcode === Opcode.prepare || opcode === Opcode.prepareGrowing
+    ? PREPARE_CODEC.decode(args[0] as Uint8Array).timeMs
+    : 0;
 
 const isPartOfMove = ({ opcode, args }: CommandView): boolean =>
   opcode === Opcode.importRows ||

@@ -1,18 +1,22 @@
+import { type GroupId, inAnySlots, inDatabase, type Slot, slot } from "sherd/core/base";
 import type { CommandSpec } from "sherd/core/execution/commands";
 import {
   EXPORT_ROWS,
   FINISH,
+  FLUSH,
   IMPORT_ROWS,
   IMPORT_ROWS_GROWING,
   LOCK,
   LOCK_CODEC,
   PREPARE,
+  SWAP,
 } from "sherd/core/execution/state-machine";
 import type { Node } from "sherd/core/node";
 import type { TransferProgress } from "sherd/core/replication/coordinator";
-import { replaceMethods } from "../node/index.ts";
+import { replaceMethods, type SimHost } from "../node/index.ts";
+import type { Random } from "../world/index.ts";
 import { STRIKES } from "./batch-faults.ts";
-import { drawAwayMs, type Fault, fault } from "./fault.ts";
+import { drawAwayMs, type Fault, type FaultContext, fault } from "./fault.ts";
 
 /** The steps of a transfer. `decide` begins when a shard has voted, and the others when their message is sent. */
 const STEPS = ["export", "import", "lock", "prepare", "decide", "finish", "cleanup"] as const;
@@ -24,6 +28,7 @@ type Role = (typeof ROLES)[number];
 const WAIT_MS_MAX = 3_000;
 /** The fault strikes between 2^-5 and 2^4 ms after the step begins: before, during or after its replication. */
 const DELAY_EXPONENTS = [-5, 4] as const;
+const FUZZED_DATABASES = [1, 2, 3] as const;
 const ABSENCE_MS = [50, 2_000] as const;
 
 /** Faults that are aimed at the moves of slots. */
@@ -37,28 +42,73 @@ export const moveFaults: Readonly<Record<string, Fault>> = {
       forMs: random.chance(0.15) ? drawAwayMs(random, inputs) : random.between(...ABSENCE_MS),
     }),
     inject(context, { step, role, strike, forMs }, random) {
-      const { hosts, world } = context;
-      let untilMs = world.nowMs + WAIT_MS_MAX;
-      for (const coordinator of hosts) {
-        if (coordinator.node === undefined) continue;
-        listenersOf(coordinator.node).push((begun, { from, to }) => {
-          if (begun !== step || world.nowMs > untilMs) return;
-          untilMs = 0;
-          context.after(2 ** random.between(...DELAY_EXPONENTS), () => {
-            const group = role === "source" ? (from ?? to) : to;
-            const leader = hosts.find(({ node }) => node?.replicaOf(group)?.leads === true);
-            const victim = role === "coordinator" ? coordinator : leader;
-            if (victim === undefined) return;
-            world.trace.event(`${strike} of ${victim.name}, the ${role}, at the ${step} of a move`);
-            world.coverage.count(`fault at a move's ${step}: ${role}`);
-            STRIKES[strike]?.(context, victim, forMs);
-          });
+      atNext(context, step, random, (coordinator, transfer) => {
+        const victim = role === "coordinator" ? coordinator : leaderOf(context, groupOf(transfer, role));
+        if (victim === undefined) return;
+        context.world.trace.event(`${strike} of ${victim.name}, the ${role}, at the ${step} of a move`);
+        context.world.coverage.count(`fault at a move's ${step}: ${role}`);
+        STRIKES[strike]?.(context, victim, forMs);
+      });
+      return true;
+    },
+  }),
+
+  /** Flushes or swaps databases in one shard only, as the cluster port does. No client has a model of these databases. */
+  "flush during a move": fault<{ step: Step; role: Role; swaps: boolean }>({
+    draw: (random) => ({
+      step: random.pick(["import", "lock", "lock", "cleanup"]),
+      role: random.pick(["source", "destination", "destination"]),
+      swaps: random.chance(0.3),
+    }),
+    inject(context, { step, role, swaps }, random) {
+      atNext(context, step, random, (_coordinator, transfer) => {
+        const group = groupOf(transfer, role);
+        const { process, node } = leaderOf(context, group) ?? {};
+        const send = (spec: CommandSpec, at: Slot, args: Uint8Array[]): void =>
+          node?.components.requests.route(
+            group,
+            { spec, args, slot: at, redirect: false, stale: false, complete() {} },
+            args,
+          );
+        context.world.trace.event(
+          `${swaps ? "swap" : "flush"} of shard ${group}, the ${role}, at the ${step} of a move`,
+        );
+        context.world.coverage.count(`${swaps ? "swap" : "flush"} during a move: ${role}`);
+        process?.run(() => {
+          if (swaps) send(SWAP, slot(0), [Uint8Array.of(1, 2)]);
+          else for (const database of FUZZED_DATABASES) send(FLUSH, inAnySlots(inDatabase(database, slot(0))), []);
+          node?.requestIteration();
         });
-      }
+      });
       return true;
     },
   }),
 };
+
+const groupOf = ({ from, to }: TransferProgress, role: Role): GroupId => (role === "source" ? (from ?? to) : to);
+
+const leaderOf = ({ hosts }: FaultContext, group: GroupId): SimHost | undefined =>
+  hosts.find(({ node }) => node?.replicaOf(group)?.leads === true);
+
+/** Calls `strike` shortly after a coordinator has next begun the step. */
+function atNext(
+  context: FaultContext,
+  step: Step,
+  random: Random,
+  strike: (coordinator: SimHost, transfer: TransferProgress) => void,
+): void {
+  const { hosts, world } = context;
+  const untilMs = world.nowMs + WAIT_MS_MAX;
+  let isWaiting = true;
+  for (const host of hosts) {
+    if (host.node === undefined) continue;
+    listenersOf(host.node).push((begun, transfer) => {
+      if (!isWaiting || begun !== step || world.nowMs > untilMs) return;
+      isWaiting = false;
+      context.after(2 ** random.between(...DELAY_EXPONENTS), () => strike(host, transfer));
+    });
+  }
+}
 
 type StepListener = (step: Step, transfer: TransferProgress) => void;
 

@@ -56,6 +56,7 @@ export {
 export { InternalRequest, type JobServices, type LeaderJob } from "./feature.ts";
 export { DecisionFeature, type Decisions } from "./features/decisions.ts";
 export { ParticipantFeature } from "./features/participant.ts";
+export { SlotMoveFeature } from "./features/slot-moves.ts";
 export {
   ANNOUNCE,
   CLIENT_SESSION_CLOSE,
@@ -121,6 +122,7 @@ export {
   TRANSFER_STEP_CODEC,
   type TransferStep,
 } from "./moves/format.ts";
+export { SlotOwnership } from "./moves/ownership.ts";
 export { SEAL_CODEC } from "./moves/seal.ts";
 export { decodeSlotStats, encodeSlotStats, type SlotStats } from "./moves/slot-stats.ts";
 export type { SlotSource } from "./moves/source.ts";

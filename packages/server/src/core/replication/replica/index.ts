@@ -19,5 +19,6 @@
 export { MOVE_LIMITS, type MoveLimits } from "./move-limits.ts";
 export { positionWithoutRows, type RecoveryPlan, recoverGroup } from "./recover.ts";
 export { type HostingNode, Replica } from "./replica.ts";
+export { SlotExport } from "./slot-export.ts";
 export { SlotLoad } from "./slot-load.ts";
 export type { Request, Rerouted, TransferHolder } from "./types.ts";

@@ -44,7 +44,7 @@ interface Exporter {
  * the rows, an observer adds the name of every row that changes, and each chunk carries the rows' present values. When the
  * range is locked and no name is left, the chunks together are its exact state.
  */
-class SlotExport implements RowObserver {
+export class SlotExport implements RowObserver {
   readonly transfer: BatchId;
   usedMs = 0;
   readonly #step: TransferStep;

@@ -15,8 +15,8 @@ import type { CommandOrigin, StateMachine } from "../../execution/state-machine/
 import type { RaftCore } from "../../raft/index.ts";
 import type { Keyspace, Store } from "../../storage/store/index.ts";
 import type { Log } from "../../storage/wal/index.ts";
-import type { SlotLoad } from "./slot-load.ts";
 import type { MoveLimits } from "./move-limits.ts";
+import type { SlotLoad } from "./slot-load.ts";
 
 /** One command of a client while the node handles it. */
 export interface Request {

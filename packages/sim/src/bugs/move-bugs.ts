@@ -1,0 +1,105 @@
+import { concatBytes } from "sherd/core/base";
+import { RowContext, ShardPages, SlotMoveFeature, SlotOwnership } from "sherd/core/execution/state-machine";
+import { SlotExport } from "sherd/core/replication/replica";
+import { replaceMethods, type Sabotage } from "../node/index.ts";
+import type { Bug } from "./bug.ts";
+import { LISTS, USUAL } from "./command-names.ts";
+import { patched } from "./cross-shard-bugs.ts";
+
+/** In the row of a client's session, the number of replies follows a format byte and four u64. */
+const REPLIES_AT = 33;
+const withoutReplies = (row: Uint8Array): Uint8Array => concatBytes([row.subarray(0, REPLIES_AT), new Uint8Array(4)]);
+
+const currentMapAsked: Sabotage = {
+  node(node) {
+    const { map } = node.components;
+    map.firstShardOf = (slot) => map.shardOf(slot);
+    return node;
+  },
+};
+
+const MOVES = { profile: "moves", commandNames: USUAL } as const;
+const WITH_PAGES = { profile: "moves", commandNames: LISTS } as const;
+
+export const moveBugs: readonly Bug[] = [
+  {
+    name: "move-misses-change",
+    what: "an export does not track the rows that change after it has copied them",
+    make: () => patched(SlotExport, () => ({ changed() {} })),
+    ...MOVES,
+    foundBySeed: 1n,
+  },
+  {
+    name: "move-misses-page",
+    what: "an export tracks the changes of keys, but not those of pages",
+    make: () =>
+      patched(SlotExport, ({ changed }) => ({
+        changed(slot, name, isPage) {
+          if (!isPage) changed.call(this, slot, name, isPage);
+        },
+      })),
+    ...WITH_PAGES,
+    foundBySeed: 1n,
+  },
+  {
+    name: "move-leaves-garbage",
+    what: "the source keeps the garbage collection items of slots that it has given away, although a cleanup deletes their pages",
+    make: () => patched(ShardPages, () => ({ emptyGcItem() {} })),
+    ...WITH_PAGES,
+    foundBySeed: 1n,
+  },
+  {
+    name: "move-forgets-replies",
+    what: "clients' sessions move without their replies, so a retry takes effect again at the new owner",
+    make: () =>
+      patched(SlotMoveFeature, ({ handOver }) => ({
+        handOver({ acquisition, ...changes }) {
+          const sessions = acquisition?.sessions.map(withoutReplies) ?? [];
+          handOver.call(this, { ...changes, ...(acquisition && { acquisition: { ...acquisition, sessions } }) });
+        },
+      })),
+    ...MOVES,
+    foundBySeed: 1n,
+  },
+  {
+    name: "move-asks-current-map",
+    what: "a replica takes its first slots from the current map, also when it replays entries from before a move",
+    make: () => currentMapAsked,
+    ...MOVES,
+    foundBySeed: 1n,
+  },
+  {
+    name: "import-survives-flush",
+    what: "a flush or a swap at the destination does not end an import, so the handover succeeds without some rows",
+    make: () => patched(SlotOwnership, () => ({ cancelImport() {} })),
+    ...MOVES,
+    foundBySeed: 1n,
+  },
+  {
+    name: "move-reorders-pipeline",
+    what: "a connection sends to a slot's new owner while the former owner has yet to refuse its earlier writes",
+    make: () => ({ node: (node) => replaceMethods(node, { ownerChanges: 0 }) }),
+    ...MOVES,
+    foundBySeed: 1n,
+  },
+  {
+    name: "shard-trusts-sender",
+    what: "a shard serves the slots that it has given away to nodes whose map is outdated",
+    make: () => patched(SlotOwnership, () => ({ excludes: () => false })),
+    ...MOVES,
+    foundBySeed: 1n,
+  },
+  {
+    name: "watch-uses-shard-epoch",
+    what: "WATCH remembers one epoch for the shard, so the move of any slot aborts all transactions",
+    make: () =>
+      patched(RowContext, () => ({
+        versionOffsetOf() {
+          const { ownership } = this.pages;
+          return ownership?.hasMoved === true ? (ownership.report.version % 8) * 2 ** 49 : 0;
+        },
+      })),
+    ...MOVES,
+    foundBySeed: 1n,
+  },
+];
