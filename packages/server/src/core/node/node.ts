@@ -109,7 +109,7 @@ export class Node implements NodeApi {
   execute(request: Request): void {
     const { map, requests, slotFollower } = this.components;
     if (isSlotRead(request.spec.opcode)) return slotFollower.readKeys(request);
-    const group = map.shardOf(request.slot);
+    const group = request.shard ?? map.shardOf(request.slot);
     if (group === undefined) request.complete(SLOT_NOT_SERVED);
     else requests.route(group, request, request.args);
   }

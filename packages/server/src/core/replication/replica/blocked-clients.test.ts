@@ -3,6 +3,7 @@ import { inAnySlots, latin1, latin1Bytes, type Slot, slot } from "../../base/ind
 import {
   type BlockingRequest,
   commandByName,
+  NEEDS_COORDINATOR,
   type Reply,
   type RowChange,
   type RowEdit,
@@ -29,12 +30,13 @@ class WatchedRows extends Rows {
 class Leader {
   nowMs = 0;
   reads = 0;
+  hasMoved = false;
   readonly rows: WatchedRows = new WatchedRows();
   readonly #said: string[] = [];
   readonly waits: BlockedClients = new BlockedClients({ monotonicMs: () => this.nowMs }, () => {
     const read: StateMachine["reads"]["run"] = ({ run }, at, args) => {
       this.reads += 1;
-      return run?.(this.rows, at, args) as Reply;
+      return this.hasMoved ? NEEDS_COORDINATOR : (run?.(this.rows, at, args) as Reply);
     };
     return { watchKeys: () => undefined, reads: { run: read } } as unknown as StateMachine;
   });
@@ -246,4 +248,13 @@ test.each(["k", "j k l"])("a client is served about as fast when thousands are b
   const few = Array.from({ length: 20 }, () => microsPerTake(250, keys)).sort((one, other) => one - other);
   const most = 10 * (few[10] as number);
   expect(microsPerTake(5_000, keys, most)).toBeLessThan(most);
+});
+
+test("all clients of a key that has moved are woken", () => {
+  const leader = new Leader();
+  leader.ask("first", "blpop k 0", 5_000);
+  leader.ask("second", "blpop k 0");
+  leader.hasMoved = true;
+  leader.waits.allWritten();
+  expect(leader.run()).toEqual(["first: k 0", "second: k 0"]);
 });

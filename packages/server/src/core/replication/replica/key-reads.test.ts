@@ -2,8 +2,11 @@ import { keySlot } from "@sherd/client/protocol";
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import { FLUSH_AGE_MS, latin1, SMALL_SLOT_KEYS, slot, utf8Bytes } from "../../base/index.ts";
+import { needsCoordinator, type Reply } from "../../execution/commands/index.ts";
+import { shown } from "../../execution/commands/testing/rows.ts";
 import {
   encodeKeyPageRequest,
+  encodeLastSlot,
   KEY_PAGE,
   RANDOM_KEY,
   SHARD_KEYS,
@@ -214,4 +217,17 @@ test("FLUSHALL is atomic: after a crash at any moment the shard is full or empty
     const again = replica.crash();
     expect(again.keys().toSorted()).toEqual(["after", "k1"]);
   }
+});
+
+test("pages and counts end before slots that have moved, and a read that starts there is refused", () => {
+  // These keys are in the slots 3300, 7365 and 15495.
+  const { replica } = filled("b", "c", "a");
+  replica.stateMachine.slotSource.ownership.release({ from: 7_000, to: 7_999 });
+  expect(replica.page(0)).toMatchObject({ texts: ["b"], next: { slot: 7_000, place: 0 } });
+  expect(replica.page(8_000)).toMatchObject({ texts: ["a"], next: undefined });
+  const count = (from: number): Reply => replica.read(SLOT_KEYS, from, [encodeLastSlot(16_383)]).reply;
+  expect([count(0), count(8_000)].map(shown)).toEqual(["[1 7000]", "[1 16384]"]);
+  const page = encodeKeyPageRequest({ place: 0, toSlot: slot(16_383), keysMax: 10, pattern: undefined });
+  const refused = [count(7_000), replica.read(SLOT_KEYS, 7_365).reply, replica.read(KEY_PAGE, 7_000, page).reply];
+  expect(refused.map(needsCoordinator)).toEqual([true, true, true]);
 });

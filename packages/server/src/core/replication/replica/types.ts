@@ -26,6 +26,8 @@ export interface Request {
    */
   readonly args: readonly Uint8Array[];
   readonly slot: Slot;
+  /** Set if the request is for this shard, even if it does not own `slot`. */
+  readonly shard?: GroupId;
   /** The connection wants a MOVED reply instead of forwarding. */
   readonly redirect: boolean;
   /** The connection accepts reads from any local replica. */

@@ -5,6 +5,7 @@ import {
   checkFlushMode,
   databasesToSwap,
   err,
+  errorReply,
   OK,
   type Reply,
   wholeKeyspace,
@@ -29,6 +30,12 @@ function coordinate(spec: CommandSpec, args: readonly Uint8Array[], client: Keys
   return later;
 }
 
+/** Keys would survive if their slot moved from a shard that is flushed later to one that was flushed earlier. */
+const SLOTS_ARE_MOVING = errorReply(
+  "TRYAGAIN",
+  "Slots are moving between shards, so nodes cannot be flushed one by one. Send the command to the RESP port of any node, or wait until the move ends",
+);
+
 /** Handles FLUSHALL if `isWhole` is true, and FLUSHDB otherwise. Without the coordinator, each shard flushes by itself. */
 export function flush(
   args: readonly Uint8Array[],
@@ -40,6 +47,7 @@ export function flush(
   const refusal = checkFlushMode(args);
   if (refusal !== undefined) return refusal;
   if (mayCoordinate(client, node)) return coordinate(wholeKeyspace[isWhole ? "flushall" : "flushdb"], [], client, node);
+  if (node.map.reshard !== undefined) return SLOTS_ARE_MOVING;
   const later = new AsyncReply();
   // A shard without a leader is flushed from here, whichever node becomes its leader: that node may already have
   // skipped it.

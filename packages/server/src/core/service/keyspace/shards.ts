@@ -1,7 +1,7 @@
 import { type GroupId, inDatabase, type Slot } from "../../base/index.ts";
 import type { CommandSpec, ErrorReply, Reply } from "../../execution/commands/index.ts";
 import { SHARD_KEYS } from "../../execution/state-machine/index.ts";
-import type { NodeApi } from "../../node/index.ts";
+import type { NodeApi, Request } from "../../node/index.ts";
 import { executeOrCoordinate } from "./execute.ts";
 
 /** A range of consecutive slots that one shard owns. */
@@ -83,18 +83,30 @@ export function shardsOf(ranges: readonly ShardSlots[]): Map<GroupId, Slot> {
 
 /** Sends a request to a shard's leader, on any node. It completes within a bounded time, possibly synchronously. */
 export function sendToShard(
-  { stale, database = 0 }: KeyspaceClient,
+  client: KeyspaceClient,
   node: NodeApi,
   spec: CommandSpec,
   slot: Slot,
   args: readonly Uint8Array[],
   complete: (reply: Reply) => void,
 ): void {
-  // Never redirect: this request is part of a command that the client sent to the right node.
-  executeOrCoordinate(node, { spec, args, slot: inDatabase(database, slot), redirect: false, stale, complete });
+  executeOrCoordinate(node, { ...routeOf(client, slot), spec, args, complete });
 }
 
-/** Sends a request to all these shards concurrently, and calls `done` when all have replied. */
+/** Never redirect: the request is part of a command that the client sent to the right node. */
+const routeOf = (
+  { stale, database = 0 }: KeyspaceClient,
+  slot: Slot,
+): Pick<Request, "slot" | "redirect" | "stale"> => ({
+  slot: inDatabase(database, slot),
+  redirect: false,
+  stale,
+});
+
+/**
+ * Sends a request to all these shards concurrently, and calls `done` when all have replied. Each shard gets one, even if
+ * its slot has just moved to another.
+ */
 export function sendToShards(
   client: KeyspaceClient,
   node: NodeApi,
@@ -107,11 +119,13 @@ export function sendToShards(
   const finishIfComplete = (): void => {
     if (replies.size === shards.size) done(replies);
   };
-  for (const [group, slot] of shards) {
-    sendToShard(client, node, spec, slot, typeof args === "function" ? args(group) : args, (reply) => {
-      replies.set(group, reply);
+  for (const [shard, slot] of shards) {
+    const complete = (reply: Reply): void => {
+      replies.set(shard, reply);
       finishIfComplete();
-    });
+    };
+    const own = typeof args === "function" ? args(shard) : args;
+    executeOrCoordinate(node, { ...routeOf(client, slot), shard, spec, args: own, complete });
   }
   if (shards.size === 0) finishIfComplete();
 }

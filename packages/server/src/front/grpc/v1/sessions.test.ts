@@ -1,6 +1,6 @@
 import { status } from "@grpc/grpc-js";
 import { afterEach, expect, test } from "vitest";
-import { CLIENT_SESSION_WINDOW } from "../../../core/base/index.ts";
+import { CLIENT_SESSION_WINDOW, groupId } from "../../../core/base/index.ts";
 import { testSecrets } from "../../../core/execution/acl/testing/rules.ts";
 import { errorReply, type Reply, slotOfKey } from "../../../core/execution/commands/index.ts";
 import {
@@ -49,7 +49,7 @@ class World {
 
   #answer(request: Request): Reply | undefined {
     if (request.spec === CLIENT_SESSION_OPEN) {
-      const shard = this.node.shardOf(request.slot) as number;
+      const shard = request.shard as number;
       this.opened.push(request);
       return this.openingAnswers[shard] ?? { type: "integer", value: 100 + shard };
     }
@@ -162,6 +162,21 @@ test("an unreachable shard is skipped; if a shard refuses the session, it is clo
 
   world.openingAnswers = [1, 2, 3, 4].map(() => errorReply("CLUSTERDOWN", "The shard has no leader"));
   await expect(world.session()).rejects.toMatchObject({ code: status.UNAVAILABLE });
+});
+
+test("a session works on a shard that gets slots, whether it was opened before or during the move", async () => {
+  const world = await World.start();
+  const { node } = world;
+  const before = await world.session();
+  const target = [{ from: 3_000, to: 3_999, group: groupId(4) }];
+  node.map = { ...node.map, reshard: { target, bytesPerSecond: 1, slots: 0 } };
+  const during = await world.session();
+  node.shardOf = () => groupId(4);
+  node.ownerChanges = 1;
+  for (const session of [before, during]) {
+    await world.client.call("Delete", { key: FIRST, once: { session, number: 1, done_below: 1 } });
+  }
+  expect(world.writes.map(({ origin }) => origin?.session)).toEqual([101, 104]);
 });
 
 test("invalid session tokens and sequence numbers are rejected", async () => {

@@ -88,4 +88,9 @@ function end(node: NodeApi, base: number, sessions: ReadonlyMap<GroupId, number>
   sendToShards(GRPC_CLIENT, node, CLIENT_SESSION_CLOSE, argsFor, shards, done);
 }
 
-const allShards = (node: NodeApi): Map<GroupId, Slot> => shardsOf(slotsFor(GRPC_CLIENT, node));
+/** A shard that is about to get its first slots is included. It may have them already, before the map says so. */
+function allShards(node: NodeApi): Map<GroupId, Slot> {
+  const shards = shardsOf(slotsFor(GRPC_CLIENT, node));
+  for (const { group, from } of node.map.reshard?.target ?? []) if (!shards.has(group)) shards.set(group, from as Slot);
+  return shards;
+}

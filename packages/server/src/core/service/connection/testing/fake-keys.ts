@@ -4,6 +4,7 @@ import { array, bulk, integer, NIL, OK, type Reply } from "../../../execution/co
 import { databaseIn, keyIn, nameIn } from "../../../execution/commands/testing/names.ts";
 import {
   decodeKeyPageRequest,
+  decodeLastSlot,
   encodeKeyPageReply,
   FLUSH,
   KEY_PAGE,
@@ -41,7 +42,7 @@ export function keysReply(node: NodeApi, rows: Map<string, Row>, request: Reques
     case SHARD_KEYS:
       return integer(keys.length);
     case SLOT_KEYS:
-      return integer(keys.filter((key) => slotOf(key) === hashSlotOf(request.slot)).length);
+      return countSlots(node, request, keys.map(slotOf));
     case RANDOM_KEY:
       return keys[0] === undefined ? NIL : bulk(latin1Bytes(keys[0]));
     case KEY_PAGE: {
@@ -57,4 +58,13 @@ export function keysReply(node: NodeApi, rows: Map<string, Row>, request: Reques
     default:
       return undefined;
   }
+}
+
+function countSlots(node: NodeApi, { slot, args: [last] }: Request, slots: readonly number[]): Reply {
+  const from = hashSlotOf(slot);
+  const lastSlot = last === undefined ? from : decodeLastSlot(last);
+  let end = from + 1;
+  while (end <= lastSlot && node.shardOf(end as Request["slot"]) === node.shardOf(slot)) end += 1;
+  const count = integer(slots.filter((one) => one >= from && one < end).length);
+  return last === undefined ? count : array([count, integer(end)]);
 }

@@ -1,0 +1,87 @@
+import { expect, test } from "vitest";
+import { groupId } from "../../base/index.ts";
+import { array, integer, NEEDS_COORDINATOR, NIL, observing } from "../../execution/commands/index.ts";
+import { encodeKeyOffer, KEY_WAIT } from "../../execution/state-machine/index.ts";
+import { withMovedSlots } from "../../replication/cluster/layout.ts";
+import type { FakeNode } from "./testing/fake-node.ts";
+import { world } from "./testing/world.ts";
+
+/** The first shard has the keys b (slot 3300) and c (slot 7365), and the second has a (slot 15495). */
+const cluster = { manual: true, shards: 2, coordinator: true } as const;
+
+function moveC(node: FakeNode): void {
+  node.map = withMovedSlots(node.map, [{ from: 7_000, to: 7_999, group: groupId(2), epoch: 2 }]);
+  node.ownerChanges += 1;
+}
+
+function answerAll(node: FakeNode): void {
+  do {
+    node.answerAll();
+    node.pass();
+  } while (node.waiting.length > 0);
+}
+
+const waiting = (node: FakeNode): string[] =>
+  node.waiting.map((request) => `${node.coordinated.has(request) ? "*" : ""}${request.spec.name}`);
+
+test("a write for a slot's new owner waits for the write that the former owner refuses", () => {
+  const { node, client } = world(cluster);
+  client.send("APPEND", "c", "1");
+  moveC(node);
+  client.send("APPEND", "c", "2");
+  expect(waiting(node)).toEqual(["append"]);
+  node.waiting.shift()?.complete(NEEDS_COORDINATOR);
+  node.pass();
+  expect(waiting(node)).toEqual(["*append"]);
+  client.send("GET", "c");
+  answerAll(node);
+  expect(client.take()).toEqual([1, 2, "12"]);
+});
+
+test("DBSIZE counts each key once if slots move while it runs", () => {
+  const { node, client } = world(cluster);
+  client.pipeline(["SET", "a", "1"], ["SET", "b", "1"], ["SET", "c", "1"]);
+  answerAll(node);
+  node.map = { ...node.map, reshard: { target: [], bytesPerSecond: 1, slots: 0 } };
+  client.send("DBSIZE");
+  node.answer();
+  moveC(node);
+  client.send("DBSIZE");
+  answerAll(node);
+  expect(client.take()).toEqual(["OK", "OK", "OK", 3, 3]);
+});
+
+test("an atomic MGET goes to the coordinator if a shard refuses its part, or if slots move between its rounds", () => {
+  for (const disturb of [moveC, (node: FakeNode) => node.waiting.shift()?.complete(NEEDS_COORDINATOR)]) {
+    const { node, client } = world(cluster);
+    node.map = { ...node.map, settings: { atomicMultiKeyCommands: true } };
+    client.send("MGET", "a", "c");
+    expect(node.waiting.map(({ spec }) => spec)).toEqual([observing.values, observing.values]);
+    disturb(node);
+    for (const part of node.waiting.splice(0)) part.complete(array([integer(2), integer(1), integer(0), array([NIL])]));
+    expect(waiting(node)).toEqual(["*mget"]);
+    answerAll(node);
+    expect(client.take()).toEqual([[null, null]]);
+  }
+});
+
+test("a blocked client whose keys are now in two shards waits at both", () => {
+  const { node, client } = world(cluster);
+  const pollsOf = (): unknown[] =>
+    node.waiting.filter(({ spec }) => spec === KEY_WAIT).map(({ slot }) => node.shardOf(slot));
+  client.send("BLPOP", "b", "c", "0");
+  node.answer();
+  expect(pollsOf()).toEqual([1]);
+  moveC(node);
+  node.waiting.shift()?.complete(encodeKeyOffer({ at: 1, countMax: 1 }));
+  node.answer();
+  expect(pollsOf()).toEqual([1, 2]);
+});
+
+test("FLUSHALL is refused on the cluster port while slots move", () => {
+  const { node, client, another } = world({ ...cluster, manual: false });
+  client.ask("SET", "a", "1");
+  node.map = { ...node.map, reshard: { target: [], bytesPerSecond: 1, slots: 0 } };
+  expect(another(true).ask("FLUSHALL")).toMatch(/^-TRYAGAIN Slots are moving/);
+  expect(client.ask("GET", "a")).toBe("1");
+});
