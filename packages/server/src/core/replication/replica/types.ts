@@ -15,6 +15,7 @@ import type { CommandOrigin, StateMachine } from "../../execution/state-machine/
 import type { RaftCore } from "../../raft/index.ts";
 import type { Keyspace, Store } from "../../storage/store/index.ts";
 import type { Log } from "../../storage/wal/index.ts";
+import type { MoveLimits } from "./move-limits.ts";
 import type { SlotLoad } from "./slot-load.ts";
 
 /** One command of a client while the node handles it. */
@@ -25,6 +26,8 @@ export interface Request {
    */
   readonly args: readonly Uint8Array[];
   readonly slot: Slot;
+  /** Set if the request is for this shard, even if it does not own `slot`. */
+  readonly shard?: GroupId;
   /** The connection wants a MOVED reply instead of forwarding. */
   readonly redirect: boolean;
   /** The connection accepts reads from any local replica. */
@@ -79,6 +82,8 @@ export interface NodeServices {
   readonly admission: AdmissionControl;
   readonly largeRequests: LargeRequestLimits;
   readonly slotLoad: SlotLoad;
+  /** Defaults to the production limits. */
+  readonly moveLimits?: MoveLimits | undefined;
   /** Expired keys are deleted in the background, even if no command accesses them. */
   readonly activeExpiry: boolean;
   /**
