@@ -109,6 +109,7 @@ export function drawProfile(random: Random, name = "default"): Profile {
       ...drawn.sizes,
       replies: drawReplyLimits(random.stream("large replies")),
       moves: drawMoveLimits(random.stream("move limits")),
+      emptyShardMs: random.stream("empty shards").pick([300, 3_000, undefined]),
     },
   };
 }

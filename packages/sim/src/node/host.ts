@@ -37,6 +37,7 @@ export interface Sizes {
   readonly admission?: AdmissionLimits;
   readonly largeRequests?: LargeRequestLimits;
   readonly moves?: MoveLimits;
+  readonly emptyShardMs?: number | undefined;
   readonly command?: CommandLimits;
   readonly paging?: Paging;
   readonly replies?: LargeReplyLimits;

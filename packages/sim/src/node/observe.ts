@@ -200,6 +200,7 @@ function watchContext(context: CommandContext, rows: string[], changes: RowChang
     accessCountOf: (key) => context.accessCountOf(key),
     slotIn: (database, slot) => context.slotIn(database, slot),
     lastSwapOf: (slot) => context.lastSwapOf(slot),
+    versionOffsetOf: (slot) => context.versionOffsetOf?.(slot) ?? 0,
     latin1: (bytes) => context.latin1(bytes),
     keysOf: (slot) => context.keysOf(slot),
     keyCount: (slot) => context.keyCount(slot),

@@ -1,4 +1,4 @@
-import type { GroupId } from "../../base/index.ts";
+import type { GroupId, Slot } from "../../base/index.ts";
 import { NEVER_MS, newRow, type Row } from "../../storage/store/index.ts";
 import type { RowChange } from "../commands/index.ts";
 import type { KeyVersion, SessionReply, ShardChanges, ValueChange } from "../state-machine/index.ts";
@@ -98,9 +98,10 @@ function pagesOf({ rows }: Batch, { slot }: CachedKey, row: Row | null): CachedK
   return pages;
 }
 
-export function setVersions(entries: readonly CachedKey[], version: number): void {
+export function setVersions(entries: readonly CachedKey[], versionOf: (slot: Slot) => number): void {
   for (const entry of entries) {
     const { row } = entry;
-    if (row?.version === UNKNOWN_VERSION) entry.row = newRow(row.kind, row.expiresAtMs, version, row.payload);
+    if (row?.version === UNKNOWN_VERSION)
+      entry.row = newRow(row.kind, row.expiresAtMs, versionOf(entry.slot), row.payload);
   }
 }

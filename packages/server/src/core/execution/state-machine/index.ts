@@ -121,6 +121,7 @@ export {
   type SlotReport,
   TRANSFER_STEP_CODEC,
   type TransferStep,
+  versionOffsetOfEpoch,
 } from "./moves/format.ts";
 export { SlotOwnership } from "./moves/ownership.ts";
 export { SEAL_CODEC } from "./moves/seal.ts";

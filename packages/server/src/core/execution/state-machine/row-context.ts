@@ -40,6 +40,7 @@ import type { KeyCounts } from "./counts.ts";
 import type { Databases } from "./databases.ts";
 import type { ShardKeyHistory } from "./key-history.ts";
 import type { KeyWatch } from "./key-watch.ts";
+import { versionOffsetOfEpoch } from "./moves/format.ts";
 import { type CommandKeyspace, type PageBudget, ShardPages } from "./shard-pages.ts";
 import type { SlicedContext, SlicedTransaction } from "./sliced-transaction.ts";
 import { type LockCheck } from "./two-phase/held-batch.ts";
@@ -131,9 +132,8 @@ export class RowContext extends CommandBudget implements CommandContext, PageBud
     return this.#databases.lastSwapOf(databaseOf(slot));
   }
 
-  /** The offsets of eight epochs in a row lie far apart, and below the versions of the coordinator's batches. */
   versionOffsetOf(slot: Slot): number {
-    return (((this.pages.ownership?.historyOf(slot)?.epoch ?? 1) - 1) % 8) * 2 ** 49;
+    return versionOffsetOfEpoch(this.pages.ownership?.historyOf(slot)?.epoch ?? 1);
   }
 
   setClock(logTimeMs: number, nowMs: number): void {

@@ -1,6 +1,13 @@
 import { expect, test } from "vitest";
 import { groupId, latin1Bytes, SLOT_COUNT, slot } from "../../base/index.ts";
-import { NEEDS_COORDINATOR, slotOfKey, transactions } from "../../execution/commands/index.ts";
+import {
+  areUnchanged,
+  decodeObservation,
+  NEEDS_COORDINATOR,
+  observing,
+  slotOfKey,
+  transactions,
+} from "../../execution/commands/index.ts";
 import { shown } from "../../execution/commands/testing/rows.ts";
 import { DECIDE, encodeSessionNumber, FINISH, LOCK, Opcode } from "../../execution/state-machine/index.ts";
 import { TestCluster } from "./testing/cluster.ts";
@@ -123,4 +130,31 @@ test("a cancelled move leaves no rows in the destination", () => {
     [0, 1],
     0,
   ]);
+});
+
+test("the coordinator's cache of a key that it has written works after a move as it did before", () => {
+  const cluster = new TestCluster(2, (shard) => shard);
+  const roundsOfRepeatedWrite = (): number => {
+    cluster.run("incr a");
+    cluster.settle();
+    const { rounds, retries } = cluster.coordinator.counts;
+    cluster.run("incr a");
+    return cluster.coordinator.counts.rounds + cluster.coordinator.counts.retries - rounds - retries;
+  };
+  const before = roundsOfRepeatedWrite();
+  cluster.reshard([{ from: SLOT_OF_A, to: SLOT_OF_A, group: groupId(1) }]);
+  cluster.finishMoves();
+  expect(roundsOfRepeatedWrite()).toBe(before);
+});
+
+test("an atomic read notices a key that existed only while its slot was in another shard", () => {
+  const cluster = movingA(() => {});
+  const observe = () => decodeObservation(cluster.shards[1]!.read(observing.exists, SLOT_OF_A, [latin1Bytes("a")])!)!;
+  const first = observe();
+  cluster.finishMoves();
+  cluster.direct("set a 1");
+  cluster.direct("del a");
+  cluster.reshard([{ from: SLOT_OF_A, to: SLOT_OF_A, group: groupId(2) }]);
+  cluster.finishMoves();
+  expect(areUnchanged(first, observe())).toBe(false);
 });

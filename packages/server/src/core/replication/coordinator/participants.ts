@@ -9,6 +9,7 @@ import {
   FINISH_CODEC,
   FINISH_REPLY_CODEC,
   type SlotReport,
+  versionOffsetOfEpoch,
 } from "../../execution/state-machine/index.ts";
 import { allShardsOf, type ClusterMap } from "../cluster/index.ts";
 import { SlotTable } from "./slot-table.ts";
@@ -267,7 +268,8 @@ export class Participants implements Shards {
 
   #onFinished(group: GroupId, participant: Participant, upTo: BatchId, bytes: Uint8Array): void {
     const { applied, version, slots } = FINISH_REPLY_CODEC.decode(bytes);
-    if (compareBatchIds(applied, upTo) === 0) setVersions(participant.written, version);
+    const versionOf = (slot: Slot): number => version + versionOffsetOfEpoch(this.table.claimOf(slot)?.epoch ?? 1);
+    if (compareBatchIds(applied, upTo) === 0) setVersions(participant.written, versionOf);
     participant.written = [];
     if (participant.unfinished === upTo) participant.unfinished = undefined;
     if (participant.isDown) this.changes += 1;

@@ -127,6 +127,8 @@ export class SlotMoveFeature implements ShardFeature<Operation>, CommandGuard, S
     } else if (acquisition !== undefined) {
       this.ownership.acquire(acquisition.slots);
       context.pages.adoptCounters(acquisition);
+      // The slots may have been here before, and their keys may have been deleted elsewhere since.
+      context.history?.flushed();
       this.#sessions.adoptClientSessions(acquisition.sessions);
     } else return;
     mark("move: slots handed over");

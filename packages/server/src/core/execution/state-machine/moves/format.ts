@@ -22,6 +22,9 @@ export interface OwnedRange extends SlotRange {
   readonly seeds: readonly [number, number];
 }
 
+/** The offsets of eight epochs in a row lie far apart, and below the versions of the coordinator's batches. */
+export const versionOffsetOfEpoch = (epoch: number): number => ((epoch - 1) % 8) * 2 ** 49;
+
 export function writeRange(out: ByteWriter, { from, to }: SlotRange): void {
   out.u16(from);
   out.u16(to);
