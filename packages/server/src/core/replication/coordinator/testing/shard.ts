@@ -49,7 +49,7 @@ export class TestShard {
     const machine = new ShardStateMachine(this.world.env, keyspace, commandByOpcode, undefined, {}, scripts);
     this.#keyspace = keyspace;
     this.machine = machine;
-    this.#exports = new SlotExports(this.world.env, store, { stateMachine: machine, keyspace });
+    this.#exports = new SlotExports({ env: this.world.env, store }, { stateMachine: machine, keyspace });
     keyspace.setOwner({
       get hasRows() {
         return machine.hasRows;
