@@ -30,7 +30,9 @@ export function describeProgress(reshard: ReshardSummary, measuredBytesPerSecond
   if (bytesLeft !== undefined && slotsLeft > 0) {
     const rate = measuredBytesPerSecond ?? bytesPerSecond;
     const speed = `${measuredBytesPerSecond === undefined ? "the limit of " : ""}${describeSize(rate)}/s`;
-    parts.push(`About ${describeSize(bytesLeft)} left: ${describeDuration(bytesLeft / rate)} at ${speed}.`);
+    parts.push(
+      `About ${describeSize(bytesLeft)} left: ${measuredBytesPerSecond === undefined ? "at least " : ""}${describeDuration(bytesLeft / rate)} at ${speed}.`,
+    );
   }
   return parts.join(" ");
 }

@@ -151,7 +151,7 @@ function describePlan(moves: readonly SlotMove[], { groups }: ClusterStatus, rat
   const cost =
     bytes === undefined
       ? ""
-      : `, about ${describeSize(bytes)}: ${describeDuration(bytes / rate)} at the limit of ${describeSize(rate)}/s`;
+      : `, about ${describeSize(bytes)}: at least ${describeDuration(bytes / rate)} at the limit of ${describeSize(rate)}/s`;
   return [
     ...table([["SLOTS", "FROM SHARD", "TO SHARD"], ...rows]),
     ...(moves.length > shownMax ? [`and ${moves.length - shownMax} more ranges`] : []),

@@ -7,6 +7,7 @@ import { TestCluster } from "../replication/coordinator/testing/cluster.ts";
 import type { Replica, Request } from "../replication/replica/index.ts";
 import { EmptyShards } from "./empty-shards.ts";
 
+const SLOT_OF_A = 15_495;
 const KEEP_MS = 10_000;
 const [FIRST, SECOND] = [groupId(1), groupId(2)];
 
@@ -66,7 +67,7 @@ test("a shard that stays empty is removed, and its group id is not used again", 
 test("a sealed shard takes no slots until its leader has seen the order, which also defeats the removal", () => {
   const { cluster, shard, emptyShards, removal } = merged();
   shard.restart();
-  cluster.reshard([{ from: 0, to: SLOT_COUNT - 1, group: SECOND }]);
+  cluster.reshard([{ from: SLOT_OF_A, to: SLOT_OF_A, group: SECOND }]);
   cluster.settle();
   expect(shard.machine.slotSource.isEmpty).toBe(true);
   expect(editMap(cluster.map, removal, 1_000)).toBe(cluster.map);
