@@ -75,7 +75,9 @@ interface Group {
   readonly referred: Set<number>;
   /** Where each number of a client's session has run. */
   readonly places: Map<string, Place>;
-  /** A batch of the coordinator has used clients' sessions here, which changes them in ways that the log does not show. */
+  /**
+   * A batch of the coordinator has used clients' sessions here, which changes them in ways that the log does not show.
+   */
   sharesSessions: boolean;
   /** The shard has taken part in a move. It may refuse any command before it runs, and may have adopted sessions. */
   movesSlots: boolean;

@@ -38,7 +38,7 @@ const SCRIPTS_FULL = err(
   `the shard's scripts exceed ${SCRIPT_TEXTS_BYTES_MAX} bytes: SCRIPT FLUSH drops those that nobody uses any more`,
 );
 const REPLY_TOO_LARGE = err(
-  `the script's reply has more than ${REPLY_OBJECTS_MAX} elements, or a status or error of more than ${REPLY_BYTES_MAX} bytes; nothing was done`,
+  `the script's reply has more than ${REPLY_OBJECTS_MAX} elements, or more than ${REPLY_BYTES_MAX} bytes of statuses and errors; nothing was done`,
 );
 const SHA_BYTES = 40;
 /** The size limit for one page of loaded scripts. The last script of a page may exceed it. */
@@ -83,6 +83,7 @@ export class ShardScripts implements Scripts {
   readonly #calls: Calls = new Calls();
   /** True if the command is a read outside the log. A read may use scripts that are not in the replicated state. */
   #isRead = false;
+  #lookahead = 1;
   /** The scripts and side effects that are committed together with the command. */
   #used: Used[] = [];
   #effects: Effect[] = [];
@@ -107,9 +108,10 @@ export class ShardScripts implements Scripts {
     return engine.at(level).compile(text, meter);
   }
 
-  /** Must be called when a command starts or restarts. */
-  begin(isRead: boolean): void {
+  /** Must be called when a command starts or restarts. `lookahead` multiplies the limits of speculative runs. */
+  begin(isRead: boolean, lookahead = 1): void {
     this.#isRead = isRead;
+    this.#lookahead = lookahead;
     if (this.#runs === 0) return;
     this.#runs = 0;
     this.#used = [];
@@ -190,6 +192,7 @@ export class ShardScripts implements Scripts {
         shardOf: this.#lua().shardOf,
         readOnly,
         isRead: this.#isRead,
+        lookahead: this.#lookahead,
         user: this.#userOf(call.rules),
         instance,
         trace,

@@ -40,6 +40,7 @@ import type { KeyCounts } from "./counts.ts";
 import type { Databases } from "./databases.ts";
 import type { ShardKeyHistory } from "./key-history.ts";
 import type { KeyWatch } from "./key-watch.ts";
+import { LISTED_LONG_KEYS_BYTES_MAX, longKeyBytesOf, TOO_MANY_LONG_KEYS } from "./listed-keys.ts";
 import { versionOffsetOfEpoch } from "./moves/format.ts";
 import { type CommandKeyspace, type PageBudget, ShardPages } from "./shard-pages.ts";
 import type { SlicedContext, SlicedTransaction } from "./sliced-transaction.ts";
@@ -198,6 +199,11 @@ export class RowContext extends CommandBudget implements CommandContext, PageBud
     this.#fail(LOST_PAGE);
   }
 
+  protected failOnLongKeys(): undefined {
+    this.#fail(TOO_MANY_LONG_KEYS);
+    return undefined;
+  }
+
   referToCoordinator(): boolean {
     if (this.shardLevel >= LEVEL_3) this.#fail(NEEDS_COORDINATOR);
     return this.shardLevel >= LEVEL_3;
@@ -259,6 +265,7 @@ export class RowContext extends CommandBudget implements CommandContext, PageBud
     const database = databaseOf(slot);
     const keys = this.#counts.keysIn(database) === 0 ? [] : this.keyLists.get(database);
     if (keys === undefined) this.keysNeeded = database;
+    else if (longKeyBytesOf(keys) > LISTED_LONG_KEYS_BYTES_MAX) return this.failOnLongKeys();
     return keys?.filter(
       (key) => this.pages.ownership?.excludes(key.slot) !== true && this.isUnexpired(key.expiresAtMs),
     );
@@ -449,7 +456,9 @@ export class RowContext extends CommandBudget implements CommandContext, PageBud
     this.#retainedIds = undefined;
   }
 
-  /** Like `change`, for the rows of a committed batch. The batch has already unlinked the pages of the replaced values. */
+  /**
+   * Like `change`, for the rows of a committed batch. The batch has already unlinked the pages of the replaced values.
+   */
   install(changes: readonly RowChange[]): void {
     this.#isInstalling = true;
     this.change(changes);

@@ -237,7 +237,9 @@ export class Participants implements Shards {
     );
   }
 
-  /** Ends the batch in these shards, and in those that are down. They apply it if its commit record has been applied. */
+  /**
+   * Ends the batch in these shards, and in those that are down. They apply it if its commit record has been applied.
+   */
   finish(groups: Iterable<GroupId>, batch: BatchId, written?: ReadonlyMap<GroupId, readonly CachedKey[]>): void {
     this.#ended = batch;
     for (const group of groups) {

@@ -36,7 +36,9 @@ const SLOTS_ARE_MOVING = errorReply(
   "Slots are moving between shards, so nodes cannot be flushed one by one. Send the command to the RESP port of any node, or wait until the move ends",
 );
 
-/** Handles FLUSHALL if `isWhole` is true, and FLUSHDB otherwise. Without the coordinator, each shard flushes by itself. */
+/**
+ * Handles FLUSHALL if `isWhole` is true, and FLUSHDB otherwise. Without the coordinator, each shard flushes by itself.
+ */
 export function flush(
   args: readonly Uint8Array[],
   client: KeyspaceClient,

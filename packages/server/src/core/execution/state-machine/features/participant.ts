@@ -1,4 +1,4 @@
-import { DATABASES, mark, slot as toSlot } from "../../../base/index.ts";
+import { batchWorkOf, DATABASES, handlingWorkOf, mark, slot as toSlot } from "../../../base/index.ts";
 import type { FoundKey } from "../../../storage/store/index.ts";
 import { bulk, errorReply, NEEDS_COORDINATOR, NOT_RESIDENT, type Reply, versionOf } from "../../commands/index.ts";
 import type { CommandState } from "../command-state.ts";
@@ -60,6 +60,7 @@ export class ParticipantFeature implements ShardFeature<Operation>, CommandGuard
 
   #onPrepare({ args }: CommandView): Result {
     const bytes = (args[0] as Uint8Array).slice();
+    this.#state.context.meter.add(handlingWorkOf(bytes.length));
     return withDecoded(PREPARE_CODEC, bytes, (prepare) => this.prepare(prepare, bytes));
   }
 
@@ -85,11 +86,11 @@ export class ParticipantFeature implements ShardFeature<Operation>, CommandGuard
     const { context, counts, databases, limits } = this.#state;
     if (!this.mayJoin(lock.batch)) return OUTDATED;
     context.begin(limits);
-    const lists: (readonly FoundKey[])[] = [];
+    const lists: (readonly FoundKey[] | null)[] = [];
     for (const database of lock.listed) {
       const keys = context.keysOf(databases.slotIn(database, toSlot(0)));
-      if (keys === undefined) return NOT_RESIDENT;
-      lists.push(keys);
+      if (context.keysNeeded !== undefined) return NOT_RESIDENT;
+      lists.push(keys ?? null);
     }
     const held = this.#join(lock.batch);
     if (held.prepared === undefined) held.lock(lock, bytes);
@@ -101,6 +102,7 @@ export class ParticipantFeature implements ShardFeature<Operation>, CommandGuard
   prepare(prepare: Prepare, bytes: Uint8Array): Result {
     if (!this.mayJoin(prepare.batch)) return NO;
     if (this.#state.participant.held?.prepared !== undefined) return YES;
+    this.#state.context.meter.add(batchWorkOf(prepare.reads.length));
     const isUnchanged = this.areUnchanged(prepare.reads);
     if (isUnchanged === undefined) return NOT_RESIDENT;
     if (!isUnchanged || this.mayHaveExpired(prepare) || !this.#moves.mayHandOver(prepare.changes)) {
@@ -120,6 +122,7 @@ export class ParticipantFeature implements ShardFeature<Operation>, CommandGuard
       if (held.prepared !== undefined && compareBatchIds(held.id, committed) === 0) {
         const { changes } = held.prepared;
         context.begin(limits);
+        context.meter.add(batchWorkOf(changes.rows.length));
         if (!applyChanges(this.#state, changes, place)) return NOT_RESIDENT;
         for (const reply of changes.replies) this.#sessions.recordForClient(reply);
         this.#moves.handOver(changes);

@@ -1,4 +1,4 @@
-import { ByteReader, ByteWriter, databaseOf, isInRange, type Slot, type SlotRange } from "../../../base/index.ts";
+import { ByteReader, ByteWriter, databaseOf, isInRange, mapKeyOf, type Slot, type SlotRange } from "../../../base/index.ts";
 import type { Databases } from "../databases.ts";
 import type { CommandOrigin } from "../entry.ts";
 import { LOCK_CODEC, type Lock, PREPARE_CODEC, type Prepare } from "./operations.ts";
@@ -40,8 +40,8 @@ export class ReadLockCheck implements LockCheck {
   }
 
   /**
-   * Whether the read must wait until the batch has finished. The batch may have seen a key alive that has expired since,
-   * and may yet remove its TTL, so a read that has seen an expiry must not report a locked key either.
+   * Whether the read must wait until the batch has finished. The batch may have seen a key alive that has expired
+   * since, and may yet remove its TTL, so a read that has seen an expiry must not report a locked key either.
    */
   mustWait(hasSeenExpiry: boolean): boolean {
     return this.#hasMetChange || (this.#hasMetLock && hasSeenExpiry);
@@ -140,7 +140,7 @@ export class HeldBatch implements LockCheck {
   }
 
   #nameOf(slot: Slot, key: Uint8Array): string {
-    return String.fromCharCode(databaseOf(slot)) + this.#latin1(key);
+    return String.fromCharCode(databaseOf(slot)) + mapKeyOf(this.#latin1(key));
   }
 
   encode(): Uint8Array {
