@@ -102,6 +102,22 @@ test("kills of the source, the destination and the coordinator lose and repeat n
   await data.verify(redisAt(cluster, "node-2"));
 });
 
+test("a client of 0.2.0 with an outdated map goes on, although one node leads all shards", LIMIT, async ({ skip }) => {
+  if (!(await historyHasRelease())) skip(NO_HISTORY);
+  const cluster = await TestCluster.start({ nodes: 1, shards: 1 });
+  const client = await clients.connectReleased(cluster);
+  await give(cluster, ["RESHARD", 2]);
+  await waitUntilMoved(cluster);
+  const redis = redisAt(cluster, "node-1");
+  await redis.config("RESETSTAT");
+  // The keys are in different shards.
+  for (let round = 1; round <= 200; round += 1) {
+    expect([await client.increment("a"), await client.increment("b")]).toEqual([round, round]);
+  }
+  const opened = /cmdstat_sherd\.open:calls=(\d+)/.exec(await redis.info("commandstats"));
+  expect(Number(opened?.[1])).toBeLessThan(20);
+});
+
 test("a move ends although all writes go to its range at full speed", LIMIT, async () => {
   const cluster = await TestCluster.start({ shards: 2 });
   const destination = (await ownerOf(cluster, SLOTS - 1)) as number;

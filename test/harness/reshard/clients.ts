@@ -103,9 +103,13 @@ async function connectWith(
   return client;
 }
 
-export async function countByReleasedClient(cluster: TestCluster, loops: Loops): Promise<void> {
+export async function connectReleased(cluster: TestCluster): Promise<currentClient.Client<string>> {
   const path = join(await releasedSherd("0.2.0"), "../../../client/dist/index.js");
-  const client = await connectWith((await import(pathToFileURL(path).href)) as typeof currentClient, cluster);
+  return await connectWith((await import(pathToFileURL(path).href)) as typeof currentClient, cluster);
+}
+
+export async function countByReleasedClient(cluster: TestCluster, loops: Loops): Promise<void> {
+  const client = await connectReleased(cluster);
   count(cluster, loops, "client 0.2.0", (key) => client.increment(key));
 }
 

@@ -8,7 +8,9 @@ import {
   err,
   findCommand,
   isWrite,
+  movedReply,
   once,
+  openSession,
   type Reply,
   SLOT_NOT_SERVED,
   shardCommandOf,
@@ -83,6 +85,8 @@ export class CommandIntake {
   #held: InFlightRequest | HeldLocal | undefined;
   /** The user for whom the held command was checked. A change of ACL rules replaces the `User` object. */
   #heldFor: User | undefined;
+  /** The version of the cluster map that the client is assumed to know. */
+  #mapVersion: number;
   /** A local command whose reply is deferred. All earlier commands have completed, and no later command starts. */
   #deferred: DeferredReply | undefined;
   /** An EXEC in flight that contains SELECT. No later command starts until the database has changed. */
@@ -100,6 +104,7 @@ export class CommandIntake {
     this.#shared = shared;
     this.#localCommands = localCommands;
     this.#node = shared.node;
+    this.#mapVersion = shared.node.map.version;
     this.#dispatcher = shared.dispatcher;
     this.#parser = client.parser;
     this.#replies = client.replies;
@@ -344,6 +349,13 @@ export class CommandIntake {
     if (group === undefined) return this.#reject(spec, args, SLOT_NOT_SERVED);
     const run = shardSessionCommand(spec, args);
     if ("kind" in run) return this.#reject(spec, args, run);
+    const { map, id } = this.#node;
+    // A client keeps one session for each range of slots. If a range has been split between shards with the same leader,
+    // only this redirection makes it read the map again. It would otherwise open a new session for every other write.
+    if (spec === openSession && this.#client.redirect && map.layout !== undefined && map.version !== this.#mapVersion) {
+      this.#mapVersion = map.version;
+      return this.#reject(spec, args, movedReply(slot, map.nodes.get(id)?.addresses));
+    }
     const arrivedUs = this.#shared.timer.arrivalUs();
     return this.#start(new RewrittenRequest(this.#client, spec, run, slot, group, arrivedUs));
   }

@@ -11,6 +11,7 @@ const cluster = { manual: true, shards: 2, coordinator: true } as const;
 
 function moveC(node: FakeNode): void {
   node.map = withMovedSlots(node.map, [{ from: 7_000, to: 7_999, group: groupId(2), epoch: 2 }]);
+  node.map = { ...node.map, version: node.map.version + 1 };
   node.ownerChanges += 1;
 }
 
@@ -84,4 +85,13 @@ test("FLUSHALL is refused on the cluster port while slots move", () => {
   node.map = { ...node.map, reshard: { target: [], bytesPerSecond: 1, slots: 0 } };
   expect(another(true).ask("FLUSHALL")).toMatch(/^-TRYAGAIN Slots are moving/);
   expect(client.ask("GET", "a")).toBe("1");
+});
+
+test("a cluster client that opens a session after a move is redirected once, so that it reads the map", () => {
+  const { node, another } = world({ ...cluster, manual: false });
+  node.reply = () => integer(7);
+  const early = another(true);
+  moveC(node);
+  const open = (client: typeof early) => client.ask("SHERD.OPEN", "c", "5");
+  expect([early, early, another(true)].map(open)).toEqual([expect.stringMatching(/^-MOVED 7365 .*:7379$/), 7, 7]);
 });
