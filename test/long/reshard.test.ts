@@ -182,7 +182,7 @@ test("a slot moves with a huge sorted set that is being written to", LIMIT, asyn
   expect(await redis.zcard(key)).toBe(MEMBERS);
   const scoreOf = (number: number): string => String(changed.has(number) ? number + 0.5 : number);
   for (let first = 0; first < MEMBERS; first += 1_000) {
-    const expected = thousandFrom(first).flatMap((number) => [memberOf(number), scoreOf(number)]);
+    const expected = thousandFrom(first).map((number) => [memberOf(number), scoreOf(number)]);
     assert.deepEqual(await redis.call("ZRANGE", key, first, first + 999, "WITHSCORES"), expected);
   }
   const sample = [...changed].slice(-1_000);
