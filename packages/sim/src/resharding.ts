@@ -1,5 +1,6 @@
 import { type GroupId, SLOT_COUNT, type SlotRange } from "sherd/core/base";
 import type { Reply } from "sherd/core/execution/commands";
+import { IMPORT_ROWS_GROWING } from "sherd/core/execution/state-machine";
 import type { Node } from "sherd/core/node";
 import {
   allShardsOf,
@@ -18,6 +19,9 @@ const SHARDS_MAX = 4;
 /** A range reaches this many slots beyond a slot in use, on each side. */
 const RANGE_MARGINS = [0, 40, 40, 1_000] as const;
 const BYTES_PER_SECOND = [50_000, 10_000_000, 10_000_000, 10_000_000] as const;
+/** Small ranges are copied within milliseconds. Delays give the clients time to change rows that have been copied. */
+const CHUNK_DELAY_MS = [20, 200] as const;
+const CHUNK_DELAY_PROBABILITY = 0.3;
 const POLL_MS = 100;
 /** After the faults, an order must end or have its next handover within this time. */
 const PROGRESS_MS = 60_000;
@@ -33,6 +37,7 @@ export class Resharding {
   readonly #hosts: () => readonly SimHost[];
   /** The requests that have no reply yet. */
   readonly #open: Set<{ readonly host: SimHost; readonly process: SimProcess }> = new Set();
+  readonly #delayed: WeakSet<Node> = new WeakSet();
   #isOver = false;
 
   constructor(world: World, handovers: Handovers, hosts: () => readonly SimHost[]) {
@@ -45,6 +50,7 @@ export class Resharding {
   start(): void {
     this.#world.after(this.#random.between(...STEP_MS), () => {
       if (this.#isOver) return;
+      for (const host of this.#hosts()) this.#delayChunks(host);
       this.#step(this.#random.pick(this.#hosts()));
       this.start();
     });
@@ -52,6 +58,23 @@ export class Resharding {
 
   end(): void {
     this.#isOver = true;
+  }
+
+  /** Wraps the router of the host's process, once. */
+  #delayChunks({ node, process }: SimHost): void {
+    if (node === undefined || this.#delayed.has(node)) return;
+    this.#delayed.add(node);
+    const { requests } = node.components;
+    const route = requests.route.bind(requests);
+    requests.route = (...args) => {
+      const isChunk = args[1].spec === IMPORT_ROWS_GROWING && node.components.coordinator.transfer !== undefined;
+      if (!isChunk || this.#isOver || !this.#random.chance(CHUNK_DELAY_PROBABILITY)) return route(...args);
+      const send = (): void => {
+        route(...args);
+        node.requestIteration();
+      };
+      this.#world.after(this.#random.between(...CHUNK_DELAY_MS), () => process?.run(send));
+    };
   }
 
   #step(host: SimHost): void {

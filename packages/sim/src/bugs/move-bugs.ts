@@ -87,7 +87,7 @@ export const moveBugs: readonly Bug[] = [
     what: "a shard serves the slots that it has given away to nodes whose map is outdated",
     make: () => patched(SlotOwnership, () => ({ excludes: () => false })),
     ...MOVES,
-    foundBySeed: 1n,
+    foundBySeed: 20n,
   },
   {
     name: "watch-uses-shard-epoch",
