@@ -97,8 +97,11 @@ class FakeNode {
       warnRateLimited: () => {},
       requestIteration: () => {},
       changeMembers: () => undefined,
+      ownerChanges: 0,
       atomicReads: { reads: 0, conflicts: 0 },
       changeSettings: () => undefined,
+      reshard: () => undefined,
+      cancelReshard: () => undefined,
       finishUpgrade: () => undefined,
       onIterationEnd: (listener) => void this.#listeners.push(listener),
     };

@@ -10,18 +10,22 @@ import {
   decodeCommandPart,
   decodeSessionNumber,
   EntryDecoder,
+  LOCK_CODEC,
   NO_CHAIN,
   NO_SESSION,
   Opcode,
   PREPARE_CODEC,
   SESSION_LIMITS,
   type SessionLimits,
+  type ShardChanges,
 } from "sherd/core/execution/state-machine";
 import { BOOTSTRAP, type Entry, EntryKind } from "sherd/core/raft";
 import { PLACES, type Place, type RowChange } from "../node/index.ts";
 import { Violation } from "../world/index.ts";
 import { ClientSessionModel } from "./client-sessions.ts";
 import { rowsOf, TwoPhaseModel } from "./two-phase.ts";
+
+const RANDOM_BASE_MIN = 2 ** 32;
 
 /** A minimal model of a node's session, without encoded replies, rows or an LRU list. */
 interface Session {
@@ -55,7 +59,7 @@ export interface EntryChanges {
   /** A SWAPDB may have been refused, so the model no longer knows the store's numbers of the databases. */
   hasUncertainSwap: boolean;
   /** The rows of the cross-shard batches that the entry finishes. */
-  readonly batches: { readonly place: Place; readonly rows: readonly RowChange[] }[];
+  readonly batches: { readonly place: Place; readonly rows: readonly RowChange[]; readonly changes: ShardChanges }[];
 }
 
 /** A command that had taken effect and was committed again, because its sender did not get the reply. */
@@ -82,6 +86,8 @@ interface Group {
    * The log does not show those changes.
    */
   sharesSessions: boolean;
+  /** The shard has taken part in a move. It may refuse any command before it runs, and may have adopted sessions. */
+  movesSlots: boolean;
   /** The index at which each command took effect, by session and sequence number. */
   readonly firstIndexes: Map<string, number>;
   /** The retries in each entry, by entry index. */
@@ -110,7 +116,7 @@ interface Group {
  */
 export class SessionTable {
   readonly #groups: Map<GroupId, Group> = new Map();
-  readonly #twoPhase: TwoPhaseModel = new TwoPhaseModel();
+  readonly twoPhase: TwoPhaseModel = new TwoPhaseModel();
   readonly #limits: SessionLimits;
   readonly #clientLimits: ClientSessionLimits;
 
@@ -127,17 +133,24 @@ export class SessionTable {
     state.next += 1;
     if (entry.kind !== EntryKind.normal || entry.data.length === 0) return changes;
     const commands = commandsOf(state, entry, (command, place) => {
-      const mayBeRefused = this.#twoPhase.mayHoldLocks(group) || mayBeDropped(state, command);
+      const mayBeRefused = this.twoPhase.mayHoldLocks(group) || mayBeDropped(state, command);
       runOperation(state, command, place, changes, mayBeRefused);
       notePrepare(state, command);
-      const batch = this.#twoPhase.committed(group, entry.term, command);
+      state.movesSlots ||= isPartOfMove(command);
+      state.sharesSessions ||= state.movesSlots;
+      const batch = this.twoPhase.committed(group, entry.term, command);
       if (batch === undefined) return;
       for (const database of batch.flushes) changes.flushes.push({ place, database: state.databases[database] });
-      changes.batches.push({ place, rows: rowsOf(batch, place, state.databases) });
+      changes.batches.push({ place, rows: rowsOf(batch, place, state.databases), changes: batch });
       for (const pair of batch.swaps) swap(state.databases, ...pair);
     });
     state.commands.set(entry.index, commands);
     return changes;
+  }
+
+  /** The store's number of each of the clients' databases, after the group's last committed entry. */
+  databasesOf(group: GroupId): readonly number[] {
+    return this.#groupOf(group).databases;
   }
 
   /** The retries in a committed entry. */
@@ -175,7 +188,22 @@ export class SessionTable {
       );
     }
     if (isReferred) state.referred.add(ran.chain);
-    else if (ran.number !== undefined) state.places.set(ran.number, place);
+    else if (ran.number !== undefined) {
+      state.places.set(ran.number, place);
+      this.#checkOneShard(group, ran.number);
+    }
+  }
+
+  /** A session with a random base moves with its slots, so its numbers are unique in the cluster. */
+  #checkOneShard(group: GroupId, number: string): void {
+    if (Number(number.split(" ")[1]) < RANDOM_BASE_MIN) return;
+    for (const [other, { places }] of this.#groups) {
+      if (other === group || !places.has(number)) continue;
+      throw new Violation(
+        "each command of a session takes effect once",
+        `${number} ran in groups ${other} and ${group}`,
+      );
+    }
   }
 
   #groupOf(id: GroupId): Group {
@@ -189,6 +217,7 @@ export class SessionTable {
         referred: new Set(),
         places: new Map(),
         sharesSessions: false,
+        movesSlots: false,
         firstIndexes: new Map(),
         retries: new Map(),
         databases: Array.from({ length: DATABASES }, (_, number) => number),
@@ -205,8 +234,11 @@ export class SessionTable {
 }
 
 /** A command that is due may still be refused before it runs: in a broken chain, or if a batch has taken its number. */
-function mustRun({ referred, sharesSessions }: Group, { isDue, mayBeDropped, chain, number }: Logged): boolean {
-  if (!isDue || mayBeDropped || (chain !== NO_CHAIN && referred.has(chain))) return false;
+function mustRun(
+  { referred, sharesSessions, movesSlots }: Group,
+  { isDue, mayBeDropped, chain, number }: Logged,
+): boolean {
+  if (!isDue || movesSlots || mayBeDropped || (chain !== NO_CHAIN && referred.has(chain))) return false;
   return !sharesSessions || (chain === NO_CHAIN && number === undefined);
 }
 
@@ -238,6 +270,11 @@ function beginEntry(group: Group, entryMs: number): void {
   }
   if (!group.clients.begin(logTimeMs, group.uncertaintyMs)) group.sharesSessions = true;
 }
+
+const isPartOfMove = ({ opcode, args }: CommandView): boolean =>
+  opcode === Opcode.importRows ||
+  opcode === Opcode.importRowsGrowing ||
+  (opcode === Opcode.lock && LOCK_CODEC.decode(args[0] as Uint8Array).range !== undefined);
 
 function broken(group: GroupId, index: number, by: string, ran: string, due: readonly Logged[]): Violation {
   const names = due.map(({ name }) => name).join();

@@ -11,11 +11,13 @@ import type { Store } from "../storage/store/index.ts";
 import type { Log } from "../storage/wal/index.ts";
 import type { BootstrapBarrier } from "./bootstrap-barrier.ts";
 import type { CoordinatorSetup } from "./coordinator-setup.ts";
+import type { EmptyShards } from "./empty-shards.ts";
 import type { MapChanges } from "./map-changes.ts";
 import type { MembershipController } from "./membership-controller.ts";
 import type { ReplicaHost } from "./replica-host.ts";
 import type { ReplicaReconciler } from "./replica-reconciler.ts";
 import type { ReplicaScheduler } from "./replica-scheduler.ts";
+import { type SlotFollower } from "./slot-follower.ts";
 import { QUIESCENT_TICK_INTERVAL, type TickListener, TickSchedule } from "./tick-schedule.ts";
 
 /** The interval, in ticks, at which a node tells all other nodes which groups it leads (its leader hints). */
@@ -25,6 +27,7 @@ const EXEC_ROUNDS_MAX = 64;
 
 interface EventLoopDependencies {
   readonly coordinatorSetup: CoordinatorSetup;
+  readonly emptyShards: EmptyShards;
   readonly env: Env;
   readonly raft: RaftCore;
   readonly raftEvents: RaftEvents;
@@ -38,6 +41,7 @@ interface EventLoopDependencies {
   readonly reconciler: ReplicaReconciler;
   readonly requests: Requests;
   readonly coordinator: Coordinator;
+  readonly slotFollower: SlotFollower;
   readonly hints: LeaderHints;
   readonly leadership: Leadership;
   readonly busy: BusyNodes;
@@ -101,6 +105,7 @@ export class EventLoop {
     log.flush();
     links.flush();
     scheduler.applyAndServe();
+    this.#deps.slotFollower.followReplicas();
     this.#deps.coordinatorSetup.check();
     this.#deps.reconciler.checkMap();
     admission.runIteration();
@@ -133,9 +138,12 @@ export class EventLoop {
     this.#deps.bootstrapBarrier.check();
     mapChanges.tick();
     this.#deps.reconciler.tick();
+    this.#deps.emptyShards.tick(nowMs);
+    this.#deps.host.slotLoad.tick(nowMs);
     this.#deps.upgrade.tick();
     requests.tick(this.#deps.busy.graceMs);
     this.#deps.coordinator.tick();
+    this.#deps.slotFollower.tick();
     admission.foregroundLoad.tick(nowMs);
     admission.replies.tick(nowMs);
     this.#ticks.notifyListeners(nowMs);

@@ -4,8 +4,11 @@ import {
   type ClusterMap,
   type CurrentMap,
   encodeMap,
+  firstLayoutOf,
   isSuccessorOf,
+  layoutOf,
   type NodeInfo,
+  type OwnedSlots,
 } from "../replication/cluster/index.ts";
 import { encodeMapMessage, encodeMapRequest } from "../replication/messages/index.ts";
 
@@ -18,6 +21,10 @@ export class LocalMap implements CurrentMap {
   readonly #links: Pick<PeerLinks, "send">;
   readonly #listeners: ((map: ClusterMap) => void)[] = [];
   readonly #groups: Uint32Array = new Uint32Array(SLOT_COUNT);
+  readonly #firstGroups: Uint32Array = new Uint32Array(SLOT_COUNT);
+  readonly #epochs: Uint32Array = new Uint32Array(SLOT_COUNT);
+  /** Counts the changes of what `shardOf` returns. */
+  ownerChanges = 0;
   #current: ClusterMap;
   /** Addresses from handshakes. They override the map's until the meta group has recorded them. */
   readonly #handshakeInfo: Map<NodeId, NodeInfo> = new Map();
@@ -52,6 +59,27 @@ export class LocalMap implements CurrentMap {
     return group === META_GROUP ? undefined : group;
   }
 
+  /** The owner in the cluster's first assignment of slots, which is the same in every version of the map. */
+  firstShardOf(slot: Slot): GroupId | undefined {
+    const group = this.#firstGroups[hashSlotOf(slot)] as GroupId;
+    return group === META_GROUP ? undefined : group;
+  }
+
+  /**
+   * Routes these slots to their group, unless an owner with a higher epoch is known. A node learns of a handover from its
+   * own replica first. Without that it would redirect clients to the former owner, whose node may redirect them back.
+   */
+  learnOwner({ from, to, group, epoch }: OwnedSlots): void {
+    let isChanged = false;
+    for (let slot = from; slot <= to; slot += 1) {
+      if ((this.#epochs[slot] as number) >= epoch) continue;
+      isChanged ||= epoch > 1;
+      this.#epochs[slot] = epoch;
+      this.#groups[slot] = group;
+    }
+    if (isChanged) this.ownerChanges += 1;
+  }
+
   update(newer: ClusterMap): void {
     if (newer.version <= this.#current.version) return;
     // A meta replica that replays its log produces old maps again. Keep the newer users, so that a user whose access
@@ -59,9 +87,9 @@ export class LocalMap implements CurrentMap {
     const { users } = this.#current;
     const map = users !== undefined && usersVersionOf(newer) < users.version ? { ...newer, users } : newer;
     this.#current = map;
+    this.#index();
     for (const listener of this.#listeners) listener(map);
     for (const info of this.#handshakeInfo.values()) this.#overlay(info);
-    this.#index();
   }
 
   /** Records the addresses that a node reported in a handshake. */
@@ -94,10 +122,8 @@ export class LocalMap implements CurrentMap {
   }
 
   #index(): void {
-    this.#groups.fill(META_GROUP);
-    for (const shard of this.#current.shards) {
-      for (const range of shard.slots) this.#groups.fill(shard.group, range.from, range.to + 1);
-    }
+    for (const { from, to, group } of firstLayoutOf(this.#current)) this.#firstGroups.fill(group, from, to + 1);
+    for (const range of layoutOf(this.#current)) this.learnOwner(range);
   }
 }
 

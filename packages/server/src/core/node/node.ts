@@ -12,6 +12,7 @@ import type { Env } from "../env/index.ts";
 import { type AdmissionControl, type WorkMeter } from "../execution/admission/index.ts";
 import { errorReply, type Reply, SLOT_NOT_SERVED } from "../execution/commands/index.ts";
 import { NO_SCRIPT } from "../execution/scripting/index.ts";
+import { isSlotRead } from "../execution/state-machine/index.ts";
 import type { RaftCore } from "../raft/index.ts";
 import { type ClusterMap, type ClusterSettings, coordinatorOf, shardInfoOf } from "../replication/cluster/index.ts";
 import type { LeaderHint } from "../replication/leadership/index.ts";
@@ -19,7 +20,7 @@ import type { Published } from "../replication/messages/index.ts";
 import type { Replica, Request } from "../replication/replica/index.ts";
 import type { Log } from "../storage/wal/index.ts";
 import type { NodeApi } from "./api.ts";
-import type { ChangeMembers } from "./member-changes.ts";
+import type { ChangeMembers, ReshardCompletion, ReshardRequest } from "./member-changes.ts";
 import type { NodeOptions } from "./options.ts";
 import { decodeProgress, progressQueryOf, type ReplicationProgress } from "./replication-progress.ts";
 import type { LatencySource } from "./status/collector.ts";
@@ -85,6 +86,10 @@ export class Node implements NodeApi {
     return this.components.map.shardOf(slot);
   }
 
+  get ownerChanges(): number {
+    return this.components.map.ownerChanges;
+  }
+
   leaderOf(group: GroupId): LeaderHint | undefined {
     return this.components.hints.leaderOf(group);
   }
@@ -104,8 +109,9 @@ export class Node implements NodeApi {
   // --- Requests
 
   execute(request: Request): void {
-    const { map, requests } = this.components;
-    const group = map.shardOf(request.slot);
+    const { map, requests, slotFollower } = this.components;
+    if (isSlotRead(request.spec.opcode)) return slotFollower.readKeys(request);
+    const group = request.shard ?? map.shardOf(request.slot);
     if (group === undefined) request.complete(SLOT_NOT_SERVED);
     else requests.route(group, request, request.args);
   }
@@ -155,6 +161,14 @@ export class Node implements NodeApi {
 
   changeSettings(settings: Partial<ClusterSettings>, complete: (reply: Reply) => void): void {
     this.components.mapChanges.changeSettings(settings, complete);
+  }
+
+  reshard(request: ReshardRequest, complete: ReshardCompletion): void {
+    this.components.mapChanges.reshard(request, complete);
+  }
+
+  cancelReshard(complete: (reply: Reply) => void): void {
+    this.components.mapChanges.cancelReshard(complete);
   }
 
   finishUpgrade(without: readonly string[]): string | undefined {

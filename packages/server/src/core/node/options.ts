@@ -7,6 +7,7 @@ import type { ShardLimits } from "../execution/state-machine/index.ts";
 import type { RaftCore } from "../raft/index.ts";
 import type { ClusterMap, DirectoryLevels, NodeInfo } from "../replication/cluster/index.ts";
 import type { BusyLimits } from "../replication/leadership/index.ts";
+import type { MoveLimits } from "../replication/replica/index.ts";
 import type { Store } from "../storage/store/index.ts";
 import type { Log } from "../storage/wal/index.ts";
 
@@ -32,6 +33,9 @@ export interface NodeOptions {
   readonly admissionLimits?: AdmissionLimits | undefined;
   /** Defaults to the production limits. */
   readonly largeRequests?: LargeRequestLimits | undefined;
+  /** A shard without slots and rows is removed after this time. Defaults to the lifetime of an idle session. */
+  readonly emptyShardMs?: number | undefined;
+  readonly moveLimits?: MoveLimits | undefined;
   readonly busyLimits?: BusyLimits | undefined;
   /** The memory that a cross-shard batch may use for the rows that it reads, while this node is the coordinator. */
   readonly batchBytesMax?: number | undefined;

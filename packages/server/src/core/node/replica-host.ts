@@ -22,7 +22,7 @@ import type { GroupStart, RaftCore, RaftEvents } from "../raft/index.ts";
 import { type ClusterMap, MetaStateMachine, nodeOf } from "../replication/cluster/index.ts";
 import type { BusyNodes, LeaderHints } from "../replication/leadership/index.ts";
 import { encodeTransferMessage } from "../replication/messages/index.ts";
-import { type HostingNode, Replica, type Rerouted } from "../replication/replica/index.ts";
+import { type HostingNode, Replica, type Rerouted, SlotLoad } from "../replication/replica/index.ts";
 import type { Requests } from "../replication/routing/index.ts";
 import type { Keyspace, Store } from "../storage/store/index.ts";
 import type { Log } from "../storage/wal/index.ts";
@@ -66,8 +66,10 @@ export class ReplicaHost implements HostingNode {
   readonly store: Store;
   readonly admission: AdmissionControl;
   readonly largeRequests: LargeRequestLimits;
+  readonly moveLimits: NodeOptions["moveLimits"];
   readonly transferLocks: TransferLocks = new TransferLocks();
-  /** All shards on this node count into this. */
+  /** All shards on this node count into these two. */
+  readonly slotLoad: SlotLoad = new SlotLoad();
   readonly keyspaceCounts: KeyspaceStatistics = new KeyspaceStatistics();
   activeExpiry = true;
   snapshotSentBytes = 0;
@@ -82,6 +84,7 @@ export class ReplicaHost implements HostingNode {
     this.store = options.store;
     this.admission = deps.admission;
     this.largeRequests = deps.largeRequests;
+    this.moveLimits = options.moveLimits;
     this.#options = options;
     this.#deps = deps;
   }
@@ -180,7 +183,7 @@ export class ReplicaHost implements HostingNode {
     const { map, requests } = this.#deps;
     return {
       engine: this.#options.scripts,
-      shardOf: (slot: Slot) => map.shardOf(slot),
+      shardOf: (slot: Slot) => map.firstShardOf(slot),
       onEffect: (effect) => this.#onScriptEffect(effect),
       isTracing: () => requests.isTracing,
       meter: this.#deps.busy.meter,

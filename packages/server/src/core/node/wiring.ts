@@ -17,6 +17,7 @@ import { Upgrade } from "../replication/upgrade/index.ts";
 import { BootstrapBarrier } from "./bootstrap-barrier.ts";
 import { Broadcast } from "./broadcast.ts";
 import { CoordinatorSetup } from "./coordinator-setup.ts";
+import { EmptyShards } from "./empty-shards.ts";
 import { EventLoop } from "./event-loop.ts";
 import { LocalMap } from "./local-map.ts";
 import { LogEvents } from "./log-events.ts";
@@ -30,6 +31,7 @@ import { ReplicaHost } from "./replica-host.ts";
 import { ReplicaReconciler } from "./replica-reconciler.ts";
 import { ReplicaScheduler } from "./replica-scheduler.ts";
 import { createProgressCommand } from "./replication-progress.ts";
+import { SlotFollower } from "./slot-follower.ts";
 import { StatusCollector } from "./status/collector.ts";
 import { UniqueNumbers } from "./unique-numbers.ts";
 import { WriteCosts } from "./write-costs.ts";
@@ -53,6 +55,7 @@ export interface NodeComponents {
   readonly busy: BusyNodes;
   readonly requests: Requests;
   readonly coordinator: Coordinator;
+  readonly slotFollower: SlotFollower;
   readonly broadcast: Broadcast;
   readonly mapChanges: MapChanges;
   readonly host: ReplicaHost;
@@ -120,7 +123,9 @@ export function wireNode(options: NodeOptions): NodeComponents {
     ...base,
     requests: () => requests,
     scripts: () => host.scripts,
+    proposeEdit: (edit, complete) => mapChanges.proposeEdit(edit, complete),
     commandLimits: options.shardLimits?.command ?? COMMAND_LIMITS,
+    moveLimits: options.moveLimits,
     batchBytesMax: options.batchBytesMax ?? BATCH_BYTES_DEFAULT,
   });
   const requests: Requests = new Requests({ ...base, hints, upgrade, coordinator }, commandOf, warnings);
@@ -140,6 +145,7 @@ export function wireNode(options: NodeOptions): NodeComponents {
     leadership,
     coordinator,
     requests,
+    slotFollower: new SlotFollower({ ...base, requests }),
     broadcast,
     mapChanges,
     members,
@@ -154,8 +160,11 @@ export function wireNode(options: NodeOptions): NodeComponents {
   const scheduler = new ReplicaScheduler(env);
   const host: ReplicaHost = new ReplicaHost(options, { ...cluster, raftEvents, scheduler, commandOf, onLeaderChange });
   const reconciler = new ReplicaReconciler({ ...cluster, host });
-  const coordinatorSetup = new CoordinatorSetup(cluster);
-  const loop = new EventLoop({ ...cluster, raftEvents, scheduler, host, reconciler, coordinatorSetup });
+  const tasks = {
+    coordinatorSetup: new CoordinatorSetup(cluster),
+    emptyShards: new EmptyShards(cluster, options.emptyShardMs),
+  };
+  const loop = new EventLoop({ ...cluster, raftEvents, scheduler, host, reconciler, ...tasks });
   const collector = new StatusCollector(self, { ...cluster, host, reconciler, loop });
   const events = { logEvents: new LogEvents(cluster), peerEvents: new PeerEvents(cluster) };
   return { ...cluster, ...events, writeCosts, progressCommand, host, loop, collector };

@@ -5,7 +5,7 @@
  *
  * Invariants
  * - The same entries give the same rows and replies on every replica. Applying uses no clock, no randomness and no
- *   setting. A script also asks which shard a slot belongs to, which never changes.
+ *   setting. It asks the node only for the cluster's first assignment of slots, which never changes.
  * - A command is atomic. Its rows, its session, the key counts and the applied position change within one event of the
  *   node, so a flush holds all of it or nothing. At level 1 the unit is the whole entry.
  * - An entry is applied by the rules of the format level that was in force before the entry.
@@ -57,6 +57,7 @@ export {
 export { InternalRequest, type JobServices, type LeaderJob } from "./feature.ts";
 export { DecisionFeature, type Decisions } from "./features/decisions.ts";
 export { ParticipantFeature } from "./features/participant.ts";
+export { SlotMoveFeature } from "./features/slot-moves.ts";
 export {
   ANNOUNCE,
   CLIENT_SESSION_CLOSE,
@@ -65,6 +66,8 @@ export {
   FETCH,
   FINISH,
   FLUSH,
+  IMPORT_ROWS,
+  IMPORT_ROWS_GROWING,
   LOCK,
   MAP_VERSION,
   MEMBERS,
@@ -74,6 +77,7 @@ export {
   RAISE_LEVEL,
   REFUSE,
   RELEASE_REPLY,
+  SEAL,
   SESSION_OPEN,
   SWAP,
   TAKE_REPLY,
@@ -88,10 +92,13 @@ export {
   decodeKeyPageReply,
   decodeKeyPageRequest,
   decodeKeyWait,
+  decodeLastSlot,
+  EXPORT_ROWS,
   encodeKeyOffer,
   encodeKeyPageReply,
   encodeKeyPageRequest,
   encodeKeyWait,
+  encodeLastSlot,
   KEY_PAGE,
   KEY_WAIT,
   type KeyOffer,
@@ -103,14 +110,28 @@ export {
   RANDOM_KEY,
   SHARD_KEYS,
   SLOT_KEYS,
+  SLOT_STATS,
 } from "./key-reads.ts";
 export type { KeyWatch } from "./key-watch.ts";
 export { KeylessStateMachine } from "./keyless-state-machine.ts";
 export { KeyspaceStatistics } from "./keyspace-statistics.ts";
 export { decodeLevel, encodeLevel, LevelState } from "./level-state.ts";
 export { LISTED_LONG_KEYS_BYTES_MAX, longKeyBytesOf } from "./listed-keys.ts";
+export * from "./moves/export-format.ts";
+export {
+  type OwnedRange,
+  SLOT_REPORT_CODEC,
+  type SlotReport,
+  TRANSFER_STEP_CODEC,
+  type TransferStep,
+  versionOffsetOfEpoch,
+} from "./moves/format.ts";
+export { SlotOwnership } from "./moves/ownership.ts";
+export { SEAL_CODEC } from "./moves/seal.ts";
+export { decodeSlotStats, encodeSlotStats, type SlotStats } from "./moves/slot-stats.ts";
+export type { SlotSource } from "./moves/source.ts";
 export { newShardRows } from "./new-shard.ts";
-export { isClientCommand, isFromCoordinator, isKeyRead, Opcode } from "./opcodes.ts";
+export { isClientCommand, isFromCoordinator, isKeyRead, isSlotRead, Opcode } from "./opcodes.ts";
 export { decodeReply, encodeReply } from "./reply.ts";
 export { piecesOf, ReplyAssembler } from "./reply-pieces.ts";
 export type { Restarts } from "./restarts.ts";
@@ -122,10 +143,18 @@ export {
   type SessionLimits,
   Sessions,
 } from "./sessions.ts";
-export { type CommandKeyspace, type PageBudget, pageNumberOf, ShardPages, valueIdOfPage } from "./shard-pages.ts";
+export {
+  type CommandKeyspace,
+  PAGE_NAME_BYTES,
+  type PageBudget,
+  pageNumberOf,
+  ShardPages,
+  valueIdOfPage,
+} from "./shard-pages.ts";
 export { ShardStateMachine } from "./shard-state-machine.ts";
 export { SlicedRead, SlicedTransaction } from "./sliced-transaction.ts";
 export {
+  NO_CHANGES,
   ScriptAction,
   type ScriptChange,
   type SessionReply,

@@ -1,4 +1,12 @@
-import { ByteReader, ByteWriter, KEY_PAGE_KEYS_MAX, REQUEST_LIMITS, SLOT_COUNT, type Slot } from "../../base/index.ts";
+import {
+  ByteReader,
+  ByteWriter,
+  KEY_PAGE_KEYS_MAX,
+  REQUEST_LIMITS,
+  SLOT_COUNT,
+  type Slot,
+  u16At,
+} from "../../base/index.ts";
 import { RowKind } from "../../storage/store/index.ts";
 import {
   array,
@@ -11,7 +19,9 @@ import {
   type Reply,
   slotFor,
 } from "../commands/index.ts";
+import { TRANSFER_STEP_CODEC } from "./moves/format.ts";
 import { Opcode } from "./opcodes.ts";
+import { tryDecode } from "./two-phase/handler.ts";
 
 /**
  * Internal reads about a shard's keys as a whole (docs/formats/messages.md). SCAN, KEYS, DBSIZE, RANDOMKEY, CLUSTER
@@ -25,7 +35,10 @@ function read(name: string, opcode: number): CommandSpec {
 export const KEY_PAGE: CommandSpec = read("keys.page", Opcode.keyPage);
 /** Returns the number of keys in the shard. */
 export const SHARD_KEYS: CommandSpec = read("keys.shard", Opcode.shardKeys);
-/** Returns the number of keys in the request's slot. */
+/**
+ * Returns the number of keys in the request's slot. With `encodeLastSlot` as its argument it counts on up to that slot, as
+ * far as the shard owns them, and returns the count and the next slot.
+ */
 export const SLOT_KEYS: CommandSpec = read("keys.slot", Opcode.slotKeys);
 /** Returns a random key of the shard, or nil. */
 export const RANDOM_KEY: CommandSpec = read("keys.random", Opcode.randomKey);
@@ -36,10 +49,19 @@ export const RANDOM_KEY: CommandSpec = read("keys.random", Opcode.randomKey);
  */
 export const KEY_WAIT: CommandSpec = read("keys.wait", Opcode.keyWait);
 
-const KEY_READS = [KEY_PAGE, SHARD_KEYS, SLOT_KEYS, RANDOM_KEY, KEY_WAIT] as const;
+/** Returns the next chunk of a transfer of slots (`moves/format.ts`). The coordinator sends it. */
+export const EXPORT_ROWS: CommandSpec = read("slots.export", Opcode.exportRows);
+
+/** Returns the statistics (`moves/slot-stats.ts`) of the slots from the request's slot up to `encodeLastSlot`. */
+export const SLOT_STATS: CommandSpec = { ...read("slots.stats", Opcode.slotStats), level: 3 };
+
+const KEY_READS = [SLOT_STATS, EXPORT_ROWS, KEY_PAGE, SHARD_KEYS, SLOT_KEYS, RANDOM_KEY, KEY_WAIT] as const;
 
 /** Finds one of the reads above by its opcode. */
 export const keyReadOf = (opcode: number): CommandSpec | undefined => KEY_READS.find((spec) => spec.opcode === opcode);
+
+export const encodeLastSlot = (slot: number): Uint8Array => Uint8Array.of(slot & 0xff, slot >>> 8);
+export const decodeLastSlot = (bytes: Uint8Array): number => u16At(bytes, 0);
 
 /** The ids of scan cursors are below this number, so that an id and a slot together fit into a double. */
 export const CURSOR_IDS_END: number = 2 ** 39;
@@ -94,7 +116,11 @@ export function decodeKeyPageRequest(args: readonly Uint8Array[]): KeyPageReques
 
 /** Whether the arguments are valid for the read. */
 export function keyReadFits(spec: CommandSpec, args: readonly Uint8Array[]): boolean {
+  if (spec === SLOT_STATS) return args.length === 1 && args[0]?.length === 2;
   if (spec === KEY_WAIT) return keyWaitFits(args);
+  if (spec === SLOT_KEYS && args.length === 1) return args[0]?.length === 2;
+  if (spec === EXPORT_ROWS)
+    return args.length === 1 && tryDecode(TRANSFER_STEP_CODEC, args[0] as Uint8Array) !== undefined;
   return spec === KEY_PAGE ? decodeKeyPageRequest(args) !== undefined : args.length === 0;
 }
 

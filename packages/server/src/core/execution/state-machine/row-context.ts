@@ -41,6 +41,7 @@ import type { Databases } from "./databases.ts";
 import type { ShardKeyHistory } from "./key-history.ts";
 import type { KeyWatch } from "./key-watch.ts";
 import { LISTED_LONG_KEYS_BYTES_MAX, longKeyBytesOf, TOO_MANY_LONG_KEYS } from "./listed-keys.ts";
+import { versionOffsetOfEpoch } from "./moves/format.ts";
 import { type CommandKeyspace, type PageBudget, ShardPages } from "./shard-pages.ts";
 import type { SlicedContext, SlicedTransaction } from "./sliced-transaction.ts";
 import { type LockCheck } from "./two-phase/held-batch.ts";
@@ -132,6 +133,10 @@ export class RowContext extends CommandBudget implements CommandContext, PageBud
     return this.#databases.lastSwapOf(databaseOf(slot));
   }
 
+  versionOffsetOf(slot: Slot): number {
+    return versionOffsetOfEpoch(this.pages.ownership?.historyOf(slot)?.epoch ?? 1);
+  }
+
   setClock(logTimeMs: number, nowMs: number): void {
     this.#logTimeMs = logTimeMs;
     this.nowMs = nowMs;
@@ -165,7 +170,7 @@ export class RowContext extends CommandBudget implements CommandContext, PageBud
 
   get(given: Slot, key: Uint8Array): Row | null | undefined {
     const slot = slotFor(given, key);
-    if (!this.chargeRow() || this.#isLocked(slot, key)) return undefined;
+    if (!this.chargeRow() || this.#isUnavailable(slot, key)) return undefined;
     const row = this.#keyspace.get(slot, key, !this.pages.isReplySelfContained);
     this.#lastKey = key;
     this.#lastSlot = slot;
@@ -210,8 +215,10 @@ export class RowContext extends CommandBudget implements CommandContext, PageBud
     this.valuesLeft = -1;
   }
 
-  #isLocked(slot: Slot, key: Uint8Array): boolean {
-    return this.locks?.blocksKey(slot, key) === true && this.referToCoordinator();
+  /** The key is locked, or its slot has moved away. */
+  #isUnavailable(slot: Slot, key: Uint8Array): boolean {
+    const isElsewhere = this.pages.ownership?.excludes(slot) === true;
+    return (isElsewhere || this.locks?.blocksKey(slot, key) === true) && this.referToCoordinator();
   }
 
   /** An expired row needs no fetch of its value. */
@@ -234,7 +241,7 @@ export class RowContext extends CommandBudget implements CommandContext, PageBud
 
   head(given: Slot, key: Uint8Array): RowHead | null | undefined {
     const slot = slotFor(given, key);
-    if (!this.chargeRow() || this.#isLocked(slot, key)) return undefined;
+    if (!this.chargeRow() || this.#isUnavailable(slot, key)) return undefined;
     const row = this.#keyspace.head(slot, key);
     if (row === undefined) {
       this.#missHead(slot, key);
@@ -259,7 +266,9 @@ export class RowContext extends CommandBudget implements CommandContext, PageBud
     const keys = this.#counts.keysIn(database) === 0 ? [] : this.keyLists.get(database);
     if (keys === undefined) this.keysNeeded = database;
     else if (longKeyBytesOf(keys) > LISTED_LONG_KEYS_BYTES_MAX) return this.failOnLongKeys();
-    return keys?.filter(({ expiresAtMs }) => this.isUnexpired(expiresAtMs));
+    return keys?.filter(
+      (key) => this.pages.ownership?.excludes(key.slot) !== true && this.isUnexpired(key.expiresAtMs),
+    );
   }
 
   keyCount(slot: Slot): number | undefined {
@@ -273,7 +282,7 @@ export class RowContext extends CommandBudget implements CommandContext, PageBud
 
   exists(given: Slot, key: Uint8Array): boolean | undefined {
     const slot = slotFor(given, key);
-    if (!this.chargeRow() || this.#isLocked(slot, key)) return undefined;
+    if (!this.chargeRow() || this.#isUnavailable(slot, key)) return undefined;
     const expiresAtMs = this.#keyspace.expiryOf(slot, key);
     if (expiresAtMs === undefined) {
       this.#missHead(slot, key);

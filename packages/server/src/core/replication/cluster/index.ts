@@ -1,6 +1,6 @@
 /**
  * cluster: the cluster map, the state machine of the meta group that stores it, the controller that plans membership
- * changes, and the format levels of data directories.
+ * changes, the planner of slot moves, and the format levels of data directories.
  *
  * Invariants
  * - A map is immutable. Every change is an entry of the meta group and produces a map with a higher version.
@@ -32,6 +32,7 @@ export {
   mayTakePlannedId,
   wipedNodesMax,
 } from "./join.ts";
+export { firstLayoutOf, joinRanges, layoutOf } from "./layout.ts";
 export { announceNode, changeUsers, decodeMap, emptyMap, encodeMap, usersVersion } from "./map.ts";
 export { decodeMapEdit, EDIT_MAP, editMap, encodeMapEdit, type MapEdit, placeNewShard } from "./map-edit.ts";
 export {
@@ -42,6 +43,7 @@ export {
   encodeMembersChange,
   hostsOf,
   isRemoved,
+  isShardRemoved,
   isSuccessorOf,
   type MembersChange,
   membershipOf,
@@ -62,7 +64,9 @@ export {
   replaceNode,
   undrainNode,
 } from "./operators.ts";
-export { SavedMap } from "./saved-map.ts";
+export { movesTo, planReshard, RESHARD_BYTES_PER_SECOND, type ReshardOrder, type SlotMove } from "./reshard.ts";
+export { SAVED_MAP_FILE, SavedMap } from "./saved-map.ts";
 export { type ClusterSettings, clusterSettingsOf, NEW_CLUSTER_SETTINGS } from "./settings.ts";
+export { slotCountOf } from "./slot-balance.ts";
 export * from "./types.ts";
 export { decodeUsersChange, encodeUsersChange, isUserList, type UsersChange, usersProblem } from "./users.ts";

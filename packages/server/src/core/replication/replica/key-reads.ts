@@ -9,23 +9,30 @@ import {
   latin1,
   latin1Bytes,
   mark,
+  SLOT_COUNT,
   type Slot,
   SMALL_SLOT_KEYS,
 } from "../../base/index.ts";
-import { bulk, integer, NIL, type Reply } from "../../execution/commands/index.ts";
+import { array, bulk, integer, NEEDS_COORDINATOR, NIL, type Reply } from "../../execution/commands/index.ts";
 import {
   decodeKeyPageRequest,
+  decodeLastSlot,
+  EXPORT_ROWS,
   encodeKeyPageReply,
   KEY_PAGE,
   KEY_WAIT,
   type KeyPageRequest,
   RANDOM_KEY,
   SHARD_KEYS,
+  SLOT_STATS,
   type StateMachine,
+  TRANSFER_STEP_CODEC,
 } from "../../execution/state-machine/index.ts";
 import type { Database, FoundKey, KeyCursor, KeyPage, Keyspace } from "../../storage/store/index.ts";
 import { BlockedClients } from "./blocked-clients.ts";
 import { ScanCursors } from "./scan-cursors.ts";
+import { SlotExports } from "./slot-export.ts";
+import { readSlotStats } from "./slot-stats.ts";
 import type { NodeServices, Request } from "./types.ts";
 
 /** The pattern matching steps that one read may take. A pathological pattern ends the page early. */
@@ -55,8 +62,6 @@ interface Taken {
   readonly undecided: boolean;
 }
 
-const NO_KEYS = encodeKeyPageReply({ keys: [], examined: 0, next: undefined });
-
 /** `undecided` has the meaning of `StateReader.undecided`. */
 type Done = (reply: Reply, undecided: boolean) => void;
 
@@ -66,16 +71,24 @@ export class KeyReads {
   readonly #replica: ReadReplica;
   readonly #places: ScanCursors;
   readonly waits: BlockedClients;
+  readonly exports: SlotExports;
 
   constructor(node: NodeServices, replica: ReadReplica) {
     this.#node = node;
     this.#replica = replica;
+    this.exports = new SlotExports(node, replica);
     this.#places = new ScanCursors(node.env);
     this.waits = new BlockedClients(node.env, () => replica.stateMachine);
   }
 
   /** `done` may be called before this method returns. It is never called if the read finds corruption. */
   read({ spec, slot: at }: Request, args: readonly Uint8Array[], clockMs: number, done: Done): void {
+    if (spec === EXPORT_ROWS)
+      return this.exports.next(TRANSFER_STEP_CODEC.decode(args[0] as Uint8Array), (reply) => done(reply, false));
+    if (spec === SLOT_STATS) {
+      const range = { from: hashSlotOf(at), to: Math.min(SLOT_COUNT - 1, decodeLastSlot(args[0] as Uint8Array)) };
+      return readSlotStats(this.#node, this.#replica, range, (reply) => done(reply, false));
+    }
     if (spec === KEY_WAIT) return this.waits.add(at, args, (reply) => done(reply, false));
     const { stateMachine } = this.#replica;
     const { logTimeMs } = stateMachine.applied;
@@ -83,13 +96,27 @@ export class KeyReads {
     const database = databaseOf(at);
     if (spec === KEY_PAGE) this.#page(database, hashSlotOf(at), args, now, done);
     else if (spec === RANDOM_KEY) this.#random(database, now, done);
-    else
-      done(
-        integer(
-          spec === SHARD_KEYS ? stateMachine.keyspace.database(database).keys : stateMachine.keyspace.keysInSlot(at),
-        ),
-        false,
-      );
+    else if (spec === SHARD_KEYS) done(integer(stateMachine.keyspace.database(database).keys), false);
+    else done(this.#countKeys(at, args[0]), false);
+  }
+
+  /** The last slot up to `toSlot` to which the shard owns all slots from `slot` on. Undefined if it does not own `slot`. */
+  #ownedUpTo(slot: Slot, toSlot: number): Slot | undefined {
+    const ownership = this.#replica.stateMachine.slotSource?.ownership;
+    let end = ownership?.hasMoved === true ? hashSlotOf(slot) : toSlot + 1;
+    while (end <= toSlot && ownership?.excludes(end as Slot) === false) end += 1;
+    return end > hashSlotOf(slot) ? ((end - 1) as Slot) : undefined;
+  }
+
+  #countKeys(at: Slot, lastSlot: Uint8Array | undefined): Reply {
+    const from = hashSlotOf(at);
+    const to = this.#ownedUpTo(at, lastSlot === undefined ? from : Math.min(SLOT_COUNT - 1, decodeLastSlot(lastSlot)));
+    if (to === undefined) return NEEDS_COORDINATOR;
+    let count = 0;
+    for (let slot: number = from; slot <= to; slot += 1) {
+      count += this.#replica.stateMachine.keyspace.keysInSlot(inDatabase(databaseOf(at), slot as Slot));
+    }
+    return lastSlot === undefined ? integer(count) : array([integer(count), integer(to + 1)]);
   }
 
   /** Returns undefined if the database has no keys. */
@@ -103,17 +130,30 @@ export class KeyReads {
     assert(request !== undefined, "the arguments of a read were checked when it was admitted");
     const after = this.#placeOf(slot, request.place);
     const keyspace = this.#keysOf(database);
-    if (keyspace === undefined) return done(NO_KEYS, false);
+    const toSlot = this.#ownedUpTo(slot, request.toSlot);
+    if (toSlot === undefined) return done(NEEDS_COORDINATOR, false);
+    // The rest of the range has moved, so the scan continues at its new owner.
+    const rest = toSlot < request.toSlot ? { slot: (toSlot + 1) as Slot, place: 0 } : undefined;
+    if (keyspace === undefined) return done(encodeKeyPageReply({ keys: [], examined: 0, next: rest }), false);
+    const slotsVersion = this.#slotsVersion;
     // A small slot is returned whole, so the page must have room for all its keys.
     const keysMax = this.#isSmall(database, slot) ? Math.max(request.keysMax, SMALL_SLOT_KEYS) : request.keysMax;
-    const range = { after, toSlot: request.toSlot, keysMax, withExpiries: this.#hasExpiries(database) };
+    const range = { after, toSlot, keysMax, withExpiries: this.#hasExpiries(database) };
     this.#node.store.keys(keyspace, range, (page) => {
-      // A snapshot was installed before the page was read.
-      if (page === undefined) return this.#page(database, slot, args, now, done);
+      // A snapshot was installed before the page was read, or slots have moved, whose rows may be gone.
+      if (page === undefined || slotsVersion !== this.#slotsVersion) return this.#page(database, slot, args, now, done);
       const { keys, examined, next, undecided } = this.#take(database, page, after, request, now);
       const place = next?.key === undefined ? 0 : this.#places.add(next, request.place);
-      done(encodeKeyPageReply({ keys, examined, next: next && { slot: next.slot, place } }), undecided);
+      done(
+        encodeKeyPageReply({ keys, examined, next: next === undefined ? rest : { slot: next.slot, place } }),
+        undecided,
+      );
     });
+  }
+
+  get #slotsVersion(): number {
+    const ownership = this.#replica.stateMachine.slotSource?.ownership;
+    return ownership?.hasMoved === true ? ownership.report.version : 0;
   }
 
   /** An unknown cursor restarts its slot. Keys may then be returned twice, but none is skipped. */

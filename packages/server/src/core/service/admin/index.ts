@@ -9,6 +9,7 @@
  *
  * It does not: handle connections. CLIENT, HELLO and the other commands that change or list them are in `connection/`.
  */
+
 import type { NodeHandlers } from "../../execution/commands/index.ts";
 import { aclHandlers } from "./acl.ts";
 import { clusterHandlers } from "./cluster.ts";
@@ -18,6 +19,7 @@ import { infoHandlers } from "./info.ts";
 import { latencyHandlers } from "./latency.ts";
 import { memoryHandlers } from "./memory.ts";
 import { operationsHandlers } from "./operations.ts";
+import { reshardHandlers } from "./reshard.ts";
 import { scriptingHandlers } from "./scripting.ts";
 import { slowlogHandlers } from "./slowlog.ts";
 import type { AdminSources, Caller } from "./sources.ts";
@@ -35,6 +37,7 @@ export const adminHandlers = (sources: AdminSources): NodeHandlers<Caller> => ({
   ...latencyHandlers(sources),
   ...memoryHandlers(sources),
   ...operationsHandlers(sources),
+  ...reshardHandlers(sources.node),
   ...scriptingHandlers,
   ...slowlogHandlers(sources),
 });

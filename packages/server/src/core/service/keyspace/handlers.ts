@@ -10,7 +10,7 @@ import {
   type Reply,
   SLOT_NOT_SERVED,
 } from "../../execution/commands/index.ts";
-import { RANDOM_KEY, SHARD_KEYS, SLOT_KEYS } from "../../execution/state-machine/index.ts";
+import { encodeLastSlot, RANDOM_KEY, SHARD_KEYS, SLOT_KEYS } from "../../execution/state-machine/index.ts";
 import type { NodeApi } from "../../node/index.ts";
 import { blockingHandlers } from "./blocking.ts";
 import { flush, swap } from "./flush-and-swap.ts";
@@ -19,6 +19,7 @@ import { scan } from "./scan.ts";
 import { scriptHandlers } from "./scripts.ts";
 import { ShardOperations } from "./shard-operations.ts";
 import { errorAmong, type KeyspaceClient, sendToShard, sendToShards, shardsOf, slotsToRead } from "./shards.ts";
+import { slotStatsHandlers } from "./slot-stats.ts";
 
 /** RANDOMKEY returns nil after this many shards have turned out to hold only expired keys. */
 const RANDOM_KEY_SHARDS_MAX = 16;
@@ -47,12 +48,36 @@ function countAll(
 
 const countOf = (reply: Reply): number => (reply.type === "integer" ? Number(reply.value) : 0);
 
-const size = (client: KeyspaceClient, node: NodeApi): AsyncReply =>
-  countAll(client, node, (later, counts) => {
-    let sum = 0;
-    for (const count of counts.values()) sum += countOf(count);
-    later.complete(integer(sum));
+/** Counts by ranges of slots, so that slots that move meanwhile count once. */
+function countByRanges(client: KeyspaceClient, node: NodeApi): AsyncReply {
+  const later = new AsyncReply();
+  let [sum, open] = [0, 0];
+  const count = (from: number, to: number): void =>
+    sendToShard(client, node, SLOT_KEYS, from as Slot, [encodeLastSlot(to)], (reply) => {
+      if (later.reply !== undefined) return;
+      if (reply.type !== "array") return later.complete(reply);
+      const [keys, next] = reply.items.map(countOf) as [number, number];
+      sum += keys;
+      if (next <= to) return count(next, to);
+      open -= 1;
+      if (open === 0) later.complete(integer(sum));
+    });
+  slotsToRead(client, node, (ranges) => {
+    if ("type" in ranges || ranges.length === 0) return later.complete("type" in ranges ? ranges : integer(0));
+    open = ranges.length;
+    for (const { from, to } of ranges) count(from, to);
   });
+  return later;
+}
+
+const size = (client: KeyspaceClient, node: NodeApi): AsyncReply =>
+  node.map.reshard !== undefined || node.map.layout !== undefined
+    ? countByRanges(client, node)
+    : countAll(client, node, (later, counts) => {
+        let sum = 0;
+        for (const count of counts.values()) sum += countOf(count);
+        later.complete(integer(sum));
+      });
 
 type RandomBytes = (count: number) => Uint8Array;
 
@@ -117,6 +142,7 @@ export function keyspaceHandlers(
     keys: (args, client) => keys.run(args, client),
     randomkey: (_, client) => randomKey(client, node, randomBytes),
     ...scriptHandlers(node),
+    ...slotStatsHandlers(node),
     swapdb: (args, client) => swap(args, client, node, operations),
     scan: (args, client) => scan(args, client, node, uptimeMs),
   };

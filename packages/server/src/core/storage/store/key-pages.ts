@@ -1,7 +1,7 @@
-import { KEY_PAGE_BYTES, latin1, mark } from "../../base/index.ts";
+import { KEY_PAGE_BYTES, latin1, mark, type Slot } from "../../base/index.ts";
 import type { Engine, Env, RangeResult } from "../../env/index.ts";
 import { corruptionError } from "./corruption.ts";
-import { KEY_PREFIX_BYTES, KEYSPACE_PREFIX_BYTES, RowClass, type RowCodec, rowKey } from "./layout.ts";
+import { KEY_PREFIX_BYTES, KEYSPACE_PREFIX_BYTES, PAGE_SLOTS, RowClass, type RowCodec, rowKey } from "./layout.ts";
 import type { Lifecycle } from "./lifecycle.ts";
 import { KEY_PAGES_AT_ONCE_MAX } from "./limits.ts";
 import type { MemoryDatabase } from "./memory-database.ts";
@@ -75,9 +75,10 @@ export class KeyPages {
     const { after, toSlot, keysMax, withExpiries } = range;
     const { id } = database;
     const { corruptionCount } = lifecycle;
-    const start = rowKey(id, after.slot, RowClass.primary, after.key ?? "");
+    const [offset, rowClass] = placementOf(range);
+    const start = rowKey(id, (after.slot + offset) as Slot, rowClass, after.key ?? "");
     const from = after.key === undefined ? start : successor(start);
-    const end = rowKey(id, toSlot, (RowClass.primary + 1) as RowClass, "");
+    const end = rowKey(id, (toSlot + offset) as Slot, (rowClass + 1) as RowClass, "");
     const unflushed = this.#unflushed(database, range, nameOf(from));
     // If the unflushed rows were truncated, the page must not extend beyond the last of them.
     const last = unflushed.truncated ? unflushed.rows.at(-1)?.name : undefined;
@@ -103,7 +104,9 @@ export class KeyPages {
   }
 
   /** Scans the memtable, whose size is bounded, and never holds more than twice `keysMax` rows. */
-  #unflushed({ keyIndex }: MemoryDatabase, range: KeyRange, from: string): Unflushed {
+  #unflushed(database: MemoryDatabase, range: KeyRange, from: string): Unflushed {
+    const keyIndex = range.ofPages === true ? database.pageIndex : database.keyIndex;
+    const [offset, rowClass] = placementOf(range);
     const { keysMax, toSlot } = range;
     const fromSlot = range.after.slot;
     const rows: UnflushedRow[] = [];
@@ -124,7 +127,8 @@ export class KeyPages {
       if (slot === fromSlot && compareKeyAt(block, at, from, NAME_PREFIX_LENGTH) < 0) return;
       if (slot === endSlot && last !== undefined && compareKeyAt(block, at, last, NAME_PREFIX_LENGTH) > 0) return;
       const expiresAtMs = kindIn(flags) === DELETED ? undefined : expiryAt(block.words, at);
-      if (rows.push({ name: slotName(slot) + keyAt(block, at), expiresAtMs }) > keysMax * 2) shorten();
+      if (rows.push({ name: slotName(slot + offset, rowClass) + keyAt(block, at), expiresAtMs }) > keysMax * 2)
+        shorten();
     });
     shorten();
     return { rows, truncated: last !== undefined };
@@ -171,7 +175,11 @@ export class KeyPages {
 
 const NAME_PREFIX_LENGTH = KEY_PREFIX_BYTES - KEYSPACE_PREFIX_BYTES;
 
-const slotName = (slot: number): string => String.fromCharCode(slot >>> 8, slot & 0xff, RowClass.primary);
+/** What the engine's keys add to the slot, and their class. */
+const placementOf = ({ ofPages }: KeyRange): readonly [number, RowClass] =>
+  ofPages === true ? [PAGE_SLOTS, RowClass.page] : [0, RowClass.primary];
+
+const slotName = (slot: number, rowClass: RowClass): string => String.fromCharCode(slot >>> 8, slot & 0xff, rowClass);
 
 const nameOf = (key: Uint8Array): string => latin1(key.subarray(KEYSPACE_PREFIX_BYTES));
 
@@ -183,7 +191,8 @@ function keyOf(like: Uint8Array, name: string): Uint8Array {
   return key;
 }
 
-const slotOf = (name: string): FoundKey["slot"] => ((name.charCodeAt(0) << 8) | name.charCodeAt(1)) as FoundKey["slot"];
+const slotOf = (name: string): FoundKey["slot"] =>
+  (((name.charCodeAt(0) << 8) | name.charCodeAt(1)) % PAGE_SLOTS) as Slot;
 
 const cursorOf = (name: string): KeyCursor => ({ slot: slotOf(name), key: name.slice(NAME_PREFIX_LENGTH) });
 

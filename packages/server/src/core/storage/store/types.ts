@@ -1,4 +1,13 @@
-import type { DurationHistogram, GroupId, Index, KeyspaceId, ReplicaId, SherdError, Slot } from "../../base/index.ts";
+import type {
+  DurationHistogram,
+  GroupId,
+  Index,
+  KeyspaceId,
+  ReplicaId,
+  SherdError,
+  Slot,
+  SlotRange,
+} from "../../base/index.ts";
 
 /** The type of a key's primary row. These numbers are stored on disk: never change or reuse one. */
 export const RowKind = {
@@ -90,6 +99,8 @@ export interface KeyRange {
   readonly keysMax: number;
   /** Set this to false if the expiries are not needed. The store then reads keys without their values. */
   readonly withExpiries: boolean;
+  /** Reads the names of B+tree pages instead of keys. */
+  readonly ofPages?: boolean;
 }
 
 export interface FoundKey extends RowKey {
@@ -142,6 +153,13 @@ export interface KeyspaceOwner {
    * they stay in the engine, and the next start serves what is readable.
    */
   onCorruption(error: SherdError): void;
+}
+
+/** Learns of every change to the keys and pages of a keyspace. */
+export interface RowObserver {
+  /** `name` is valid only during the call. */
+  changed(slot: Slot, name: Uint8Array, isPage: boolean): void;
+  cleared(): void;
 }
 
 /** One of the numbered databases of a keyspace. */
@@ -268,6 +286,8 @@ export interface Keyspace {
   /** The index last passed to `applied`. It starts as the index in the engine or in the snapshot, or as 0. */
   readonly appliedIndex: Index;
   setOwner(owner: KeyspaceOwner): void;
+  /** Set while slots are being exported. */
+  observer?: RowObserver | undefined;
 }
 
 /** A point-in-time view of a keyspace, as chunks to send to another replica. */
@@ -315,6 +335,7 @@ export interface Stage {
 
 /** The keyspaces of all replicas on a node. */
 export interface Store {
+  readonly sizes: SlotSizeEstimator;
   /** All keyspaces that are neither staged nor dropped. */
   readonly keyspaces: readonly Keyspace[];
   /** Creates a keyspace with the given system rows. The keyspace is durable when `done` is called. */
@@ -446,4 +467,13 @@ export interface FieldExpiry {
   readonly writtenMs: number;
   /** The current expiry. */
   expiresAtMs: number;
+}
+
+export interface StoredSlots extends SlotRange {
+  readonly keyspace: Keyspace;
+}
+
+export interface SlotSizeEstimator {
+  /** Estimates the bytes in each range as `Engine.rangeSizes` does. A dropped keyspace has none. */
+  measure(ranges: readonly StoredSlots[], done: (bytes: number[]) => void): void;
 }

@@ -7,7 +7,11 @@ import type { ShardFeature } from "../feature.ts";
  * Deletes the keys of the database with this store number, or of all. Sessions survive, so that a retry finds its
  * reply.
  */
-export function flushDatabase({ keyspace, counts, context }: CommandState, database: number | undefined): void {
+export function flushDatabase(
+  { keyspace, counts, context, ownership }: CommandState,
+  database: number | undefined,
+): void {
+  ownership.cancelImport();
   keyspace.clear(database);
   counts.clear(database);
   context.pages.clear(database);
@@ -15,7 +19,13 @@ export function flushDatabase({ keyspace, counts, context }: CommandState, datab
   context.watch?.allWritten();
 }
 
-export function swapDatabases({ databases, context }: CommandState, one: number, other: number, place: number): void {
+export function swapDatabases(
+  { databases, context, ownership }: CommandState,
+  one: number,
+  other: number,
+  place: number,
+): void {
+  ownership.cancelImport();
   databases.swap(one, other, place, context.level);
   context.watch?.allWritten();
 }

@@ -340,7 +340,16 @@ export class FakeNode implements NodeApi {
     throw new Error("a fake node has no membership to change");
   }
 
+  ownerChanges = 0;
   readonly atomicReads: NodeApi["atomicReads"] = { reads: 0, conflicts: 0 };
+
+  reshard(): void {
+    throw new Error("The fake node does not move slots.");
+  }
+
+  cancelReshard(complete: (reply: Reply) => void): void {
+    complete(OK);
+  }
 
   changeSettings(settings: NonNullable<ClusterMap["settings"]>, complete: (reply: Reply) => void): void {
     this.map = { ...this.map, settings: { ...this.map.settings, ...settings } };
