@@ -1,9 +1,8 @@
 import { createHash } from "node:crypto";
 import { once } from "node:events";
 import { connect, type Socket } from "node:net";
-import { setTimeout as sleep } from "node:timers/promises";
 import { encodeCommand, RespConnection, RespError, type RespValue } from "@sherd/client";
-import { memoryMib, type NodeSpec, resetPeakMemory } from "@sherd/testkit";
+import { Bystanders, memoryMib, type NodeSpec, resetPeakMemory } from "@sherd/testkit";
 import { expect, onTestFinished, test } from "vitest";
 import { TestCluster } from "../harness/cluster.ts";
 
@@ -73,23 +72,11 @@ async function pushElements(connection: RespConnection, count: number): Promise<
   for (let n = 0; n < count; n += 1) expect(await connection.call(["RPUSH", "list", elementOf(n)])).toBe(n + 1);
 }
 
-/** Writes and reads a key until the returned function is called, which returns the errors. */
-function bystander(node: NodeSpec): () => Promise<string[]> {
-  const connection = open(node);
-  const errors: string[] = [];
-  let isStopped = false;
-  const loop = (async () => {
-    for (let n = 0; !isStopped; n += 1) {
-      const replies = [await connection.call(["SET", "other", String(n)]), await connection.call(["GET", "other"])];
-      for (const reply of replies) if (reply instanceof RespError) errors.push(reply.message);
-      await sleep(10);
-    }
-  })();
-  return async () => {
-    isStopped = true;
-    await loop;
-    return errors;
-  };
+/** Starts a client that writes and reads a key in the background. */
+function bystanderAt(node: NodeSpec): Bystanders {
+  const bystander = new Bystanders([node], 1);
+  onTestFinished(() => bystander.stop());
+  return bystander;
 }
 
 test("collections of 500,000 members arrive whole, from the leader and through another node", {
@@ -104,7 +91,7 @@ test("collections of 500,000 members arrive whole, from the leader and through a
   await fill(writer, ["MSET"], MEMBERS, (n) => [memberOf(n), String(n)]);
   const members = Array.from({ length: MEMBERS }, (_, n) => memberOf(n));
   const all = members.join();
-  const stop = bystander(follower);
+  const bystander = bystanderAt(follower);
   for (const node of [leader, follower]) {
     const connection = open(node);
     const texts = async (...command: Command): Promise<string[]> =>
@@ -133,7 +120,7 @@ test("collections of 500,000 members arrive whole, from the leader and through a
   const popped = (await through.call(["LPOP", "list", String(MEMBERS)])) as RespValue[];
   expect(popped.map(text).join() === all).toBe(true);
   expect(await through.call(["EXISTS", "list"])).toBe(0);
-  expect(await stop()).toEqual([]);
+  await bystander.stopAndCheck();
 });
 
 test("a reply of 512 MiB arrives, for a read and for a write, and a larger one is refused", {
@@ -142,7 +129,7 @@ test("a reply of 512 MiB arrives, for a read and for a write, and a larger one i
   const { leader, follower } = await start();
   await pushElements(open(leader), 580);
   const { digest, bytes } = expectedDigest(512);
-  const stop = bystander(follower);
+  const bystander = bystanderAt(follower);
   for (const node of [leader, follower])
     expect(await digestOf(send(node, ["LRANGE", "list", "0", "511"]), bytes)).toBe(digest);
   expect(await digestOf(send(follower, ["LRANGE", "list", "0", "-1"]), bytes)).toMatch(
@@ -153,7 +140,7 @@ test("a reply of 512 MiB arrives, for a read and for a write, and a larger one i
   );
   expect(await digestOf(send(follower, ["LPOP", "list", "512"]), bytes)).toBe(digest);
   expect(await open(follower).call(["LLEN", "list"])).toBe(580 - 512);
-  expect(await stop()).toEqual([]);
+  await bystander.stopAndCheck();
 });
 
 test("many large replies at once stay within the memory budget, and a stalled client is closed", {
@@ -166,7 +153,7 @@ test("many large replies at once stay within the memory budget, and a stalled cl
   const pids = [leader, follower].map(({ name }) => cluster.process(name).pid);
   for (const pid of pids) resetPeakMemory(pid);
   const stalled = send(follower, ["LRANGE", "list", "0", "-1"]);
-  const stop = bystander(follower);
+  const bystander = bystanderAt(follower);
   // These replies are three times the budget together.
   const digests = Array.from({ length: 48 }, (_, n) =>
     digestOf(send(n % 2 === 0 ? leader : follower, ["LRANGE", "list", "0", "-1"]), bytes),
@@ -178,5 +165,5 @@ test("many large replies at once stay within the memory budget, and a stalled cl
     .toContain("has not read its large reply");
   await once(stalled.resume(), "close").catch((error: NodeJS.ErrnoException) => expect(error.code).toBe("ECONNRESET"));
   expect(stalled.bytesRead).toBeLessThan(bytes);
-  expect(await stop()).toEqual([]);
+  await bystander.stopAndCheck();
 });

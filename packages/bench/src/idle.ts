@@ -6,18 +6,19 @@
 
 import { setTimeout as delay } from "node:timers/promises";
 import { parseArgs } from "node:util";
-import { cpuSecondsOf, withCluster } from "@sherd/testkit";
+import { cpuSecondsOf } from "@sherd/testkit";
 import { machineLine } from "./machine.ts";
 import { wholeNumber } from "./options.ts";
+import { withCluster } from "./with-cluster.ts";
 
 const { values } = parseArgs({
   options: { shards: { type: "string", default: "5" }, minutes: { type: "string", default: "4" } },
 });
 const minutes = wholeNumber("minutes", values.minutes, 1);
 
-await withCluster(["--shards", values.shards], async (cluster) => {
+await withCluster({ shards: wholeNumber("shards", values.shards, 1) }, async (cluster) => {
   for (let minute = 1; minute <= minutes; minute += 1) {
-    const nodes = cluster.processIds().map((id) => ({ id, before: cpuSecondsOf([id]) }));
+    const nodes = cluster.pids.map((id) => ({ id, before: cpuSecondsOf([id]) }));
     await delay(60_000);
     const shares = nodes.map(({ id, before }) => `${(((cpuSecondsOf([id]) - before) * 100) / 60).toFixed(2)} %`);
     process.stdout.write(`minute ${minute}: ${shares.join(", ")}\n`);

@@ -12,12 +12,13 @@ import { performance } from "node:perf_hooks";
 import { setTimeout as delay } from "node:timers/promises";
 import { parseArgs } from "node:util";
 import { textSlot } from "@sherd/client/protocol";
-import { type LauncherCluster, memoryMib, withCluster } from "@sherd/testkit";
+import { memoryMib, type ProcessCluster } from "@sherd/testkit";
 import { machineLine } from "./machine.ts";
 import { wholeNumber } from "./options.ts";
-import { Load, slotsOf, textOf, withLoad } from "./redis/load.ts";
+import { LoadGenerator, slotsOf, textOf, withLoad } from "./redis/load.ts";
 import { STRING_FILLING, STRING_TESTS, type Test } from "./redis/tests.ts";
 import { firstReplyMs } from "./restart/pipeline.ts";
+import { withCluster } from "./with-cluster.ts";
 
 const CONNECTIONS = 64;
 /** Warm-up time for JIT compilation. */
@@ -39,15 +40,17 @@ const kills = wholeNumber("kills", values.kills, 0);
 const print = (line: string): boolean => process.stdout.write(`${line}\n`);
 const formatted = (number: number): string => Math.round(number).toLocaleString("en");
 
-await withCluster(values["cache-mib"] === undefined ? [] : ["--cache-mib", values["cache-mib"]], async (cluster) => {
+const args = values["cache-mib"] === undefined ? [] : ["--cache-mib", values["cache-mib"]];
+await withCluster({ args }, async (cluster) => {
   print(`| keys | ${STRING_TESTS.map(({ name }) => name).join(" | ")} | a node's memory once they were written |`);
   print(`|${"---|".repeat(STRING_TESTS.length + 2)}`);
   const first = new Map<Test, number>();
   for (const keys of sizes) {
     const rate = async (test: Test, forSeconds: number): Promise<number> =>
-      (await withLoad(cluster.clusterPort, keys, 1, (load) => load.measure(test, CONNECTIONS, forSeconds))).perSecond;
-    await withLoad(cluster.clusterPort, keys, 1, (load) => load.fill(STRING_FILLING, 1));
-    const mebibytes = memoryMib(cluster.processId(1), "VmRSS");
+      (await withLoad(cluster.firstNode.clusterPort, keys, 1, (load) => load.measure(test, CONNECTIONS, forSeconds)))
+        .perSecond;
+    await withLoad(cluster.firstNode.clusterPort, keys, 1, (load) => load.fill(STRING_FILLING, 1));
+    const mebibytes = memoryMib(cluster.process("node-1").pid, "VmRSS");
     if (first.size === 0) for (const test of STRING_TESTS) await rate(test, WARM_UP_SECONDS);
     const cells: string[] = [];
     for (const test of STRING_TESTS) {
@@ -67,21 +70,22 @@ await withCluster(values["cache-mib"] === undefined ? [] : ["--cache-mib", value
 });
 print(`\n${machineLine()}`);
 
-async function killAll(cluster: LauncherCluster, keys: number): Promise<number> {
-  const probes = (await slotsOf(cluster.clusterPort)).map(([from, to]) => keyIn(from, to));
-  const load = await Load.on(cluster.clusterPort, keys, 1);
+async function killAll(cluster: ProcessCluster, keys: number): Promise<number> {
+  const probes = (await slotsOf(cluster.firstNode.clusterPort)).map(([from, to]) => keyIn(from, to));
+  const load = await LoadGenerator.on(cluster.firstNode.clusterPort, keys, 1);
   const writes = STRING_TESTS.findLast(({ name }) => name.startsWith("SET")) as Test;
   // The load fails when the nodes are killed. Only a failure before that is an error.
   const writing = load.measure(writes, CONNECTIONS, Number.POSITIVE_INFINITY);
   await Promise.race([writing, delay(seconds * 1_000)]);
   const killedMs = performance.now();
-  for (const id of cluster.processIds()) process.kill(id, "SIGKILL");
-  await Promise.allSettled([writing]);
+  await Promise.all([Promise.allSettled([writing]), ...cluster.names.map((name) => cluster.restart(name))]);
   const commands = probes.flatMap((key) => [
     ["GET", key],
     ["SET", key, "again"],
   ]);
-  return Math.max(...(await Promise.all(commands.map((command) => firstReplyMs(cluster.respPort, command, killedMs)))));
+  return Math.max(
+    ...(await Promise.all(commands.map((command) => firstReplyMs(cluster.firstNode.respPort, command, killedMs)))),
+  );
 }
 
 /** Returns the first of the load's keys that is in this slot range. */

@@ -1,41 +1,33 @@
-import { performance } from "node:perf_hooks";
-import { ClientError, type CommandResult, RespConnection, RespError } from "@sherd/client";
+import { RespConnection, RespError, type RespValue } from "@sherd/client";
+import { closedLoop } from "@sherd/testkit";
 
-const INFLIGHT = 1_000;
+const IN_FLIGHT = 1_000;
 const HOST = "127.0.0.1";
 
 /** Pipelines `count` commands on one connection, checks every reply, and returns the rate per second. */
 export async function pipeline(
   port: number,
   count: number,
-  send: (connection: RespConnection, at: number, done: (reply: CommandResult) => void) => void,
-  isExpected: (reply: CommandResult, at: number) => boolean,
+  commandAt: (at: number) => readonly (string | Uint8Array)[],
+  isExpected: (reply: RespValue, at: number) => boolean,
 ): Promise<number> {
   const connection = await RespConnection.open({ host: HOST, port });
-  const began = performance.now();
-  await new Promise<void>((resolve, reject) => {
-    let sent = 0;
-    let answered = 0;
-    const next = (): void => {
-      const at = sent;
-      sent += 1;
-      send(connection, at, (reply) => {
-        if (!isExpected(reply, at))
-          return reject(new Error(`command ${at} got an unexpected reply: ${describe(reply)}`));
-        answered += 1;
-        if (answered === count) resolve();
-        else if (sent < count) next();
-      });
-    };
-    while (sent < Math.min(count, INFLIGHT)) next();
-  });
-  const seconds = (performance.now() - began) / 1_000;
-  connection.close();
-  return Math.round(count / seconds);
+  let sent = 0;
+  const sendNext = async (): Promise<void> => {
+    const at = sent;
+    sent += 1;
+    const reply = await connection.call(commandAt(at));
+    if (!isExpected(reply, at)) throw new Error(`command ${at} got an unexpected reply: ${describe(reply)}`);
+  };
+  try {
+    return Math.round((await closedLoop(IN_FLIGHT, () => sent >= count, sendNext)).perSecond);
+  } finally {
+    connection.close();
+  }
 }
 
-function describe(reply: CommandResult): string {
-  if (reply instanceof ClientError || reply instanceof RespError) return reply.message;
+function describe(reply: RespValue): string {
+  if (reply instanceof RespError) return reply.message;
   if (reply instanceof Uint8Array) return `${reply.length} other bytes`;
   return typeof reply === "string" ? reply : "something of another type";
 }

@@ -1,6 +1,6 @@
 /**
- * testkit: process clusters, free ports, statistics and process metrics, for the benchmarks, the chaos test and the
- * tests in `test/`.
+ * testkit: process clusters, free ports, load, statistics and process metrics, for the benchmarks, the chaos test and
+ * the tests in `test/`.
  *
  * Invariants
  * - A process hands out each port once, and all ports are below the ephemeral port range.
@@ -8,7 +8,8 @@
  *
  * This package does not depend on a test runner, so the caller must stop each cluster that it starts.
  */
-export { LauncherCluster, withCluster } from "./launcher-cluster.ts";
+export { Bystanders } from "./bystanders.ts";
+export { afterSeconds, closedLoop, type LoadResult } from "./closed-loop.ts";
 export { freePortRange, freePorts } from "./ports.ts";
 export { type ClusterSpec, type NodeSpec, ProcessCluster, type ProcessClusterOptions } from "./process-cluster.ts";
 export { cpuSecondsOf, mainThreadCpuSeconds, memoryMib, resetPeakMemory, StealTime } from "./procfs.ts";

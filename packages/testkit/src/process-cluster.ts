@@ -1,5 +1,5 @@
 import { randomBytes } from "node:crypto";
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { freePorts } from "./ports.ts";
@@ -32,7 +32,9 @@ export interface ProcessClusterOptions {
   readonly replicas?: number;
   /** The host of each node. The default is 127.0.0.1 for all. */
   readonly hosts?: readonly string[];
-  /** Returns the parent of a node's data directory. By default it is inside the cluster's temporary directory. */
+  /** The directory for the cluster file and the data. The default is a temporary directory, which `dispose` removes. */
+  readonly directory?: string | undefined;
+  /** Returns the parent of a node's data directory. By default it is inside the cluster's directory. */
   readonly data?: (name: string) => string;
   /** Returns additional arguments for every start of a node. */
   readonly args?: (name: string) => readonly string[];
@@ -43,7 +45,8 @@ export interface ProcessClusterOptions {
 }
 
 /**
- * A cluster of real `sherd node` processes on free ports, in a temporary directory. Its creator must call `dispose`.
+ * A cluster of real `sherd node` processes on free ports. A node that exits stays down until the caller starts it
+ * again. The cluster's creator must call `dispose`.
  */
 export class ProcessCluster {
   readonly directory: string;
@@ -53,7 +56,8 @@ export class ProcessCluster {
   readonly #processes = new Map<string, SherdProcess>();
 
   constructor(file: ClusterSpec, options: ProcessClusterOptions = {}) {
-    this.directory = mkdtempSync(join(tmpdir(), "sherd-cluster-"));
+    this.directory = options.directory ?? mkdtempSync(join(tmpdir(), "sherd-cluster-"));
+    mkdirSync(this.directory, { recursive: true });
     this.clusterFile = join(this.directory, "cluster.json");
     this.#options = options;
     this.file = file;
@@ -79,6 +83,15 @@ export class ProcessCluster {
 
   get names(): string[] {
     return this.file.nodes.map((node) => node.name);
+  }
+
+  get firstNode(): NodeSpec {
+    return this.file.nodes[0] as NodeSpec;
+  }
+
+  /** The process id of each node's latest start. */
+  get pids(): number[] {
+    return this.names.map((name) => this.process(name).pid);
   }
 
   node(name: string): NodeSpec {
@@ -123,6 +136,12 @@ export class ProcessCluster {
   /** Kills a node with SIGKILL. */
   kill(name: string): Promise<ExitStatus> {
     return this.process(name).signal("SIGKILL");
+  }
+
+  /** Kills a node with SIGKILL and spawns it again, without waiting for it to become ready. */
+  async restart(name: string): Promise<SherdProcess> {
+    await this.kill(name);
+    return this.spawn(name);
   }
 
   async killAll(): Promise<void> {
@@ -179,7 +198,7 @@ export class ProcessCluster {
 
   async dispose(): Promise<void> {
     await this.killRunning();
-    rmSync(this.directory, { recursive: true, force: true });
+    if (this.#options.directory === undefined) rmSync(this.directory, { recursive: true, force: true });
   }
 
   #parentOf(name: string): string {

@@ -53,25 +53,6 @@ export class SherdProcess {
     return this.#child.exitCode === null && this.#child.signalCode === null;
   }
 
-  /** Resolves when `text` has appeared on standard output. Rejects with the output if the process exits before that. */
-  printed(text: string): Promise<void> {
-    return new Promise((resolve, reject) => {
-      const check = (): void => {
-        if (!this.output.includes(text)) return;
-        this.#child.stdout?.off("data", check);
-        resolve();
-      };
-      this.#child.stdout?.on("data", check);
-      check();
-      void this.exited.then(() => reject(new Error(`sherd exited before it printed "${text}":\n${this.output}`)));
-    });
-  }
-
-  /** Copies the child's standard error to that of this process. */
-  forwardStderr(): void {
-    this.#child.stderr?.on("data", (text: string) => process.stderr.write(text));
-  }
-
   /** Sends a signal, and resolves when the process has exited. */
   signal(signal: NodeJS.Signals): Promise<ExitStatus> {
     if (this.running) this.#child.kill(signal);

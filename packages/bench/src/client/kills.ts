@@ -2,7 +2,7 @@ import { spawn } from "node:child_process";
 import { createInterface } from "node:readline";
 import { fileURLToPath } from "node:url";
 import { connect } from "@sherd/client";
-import type { LauncherCluster } from "@sherd/testkit";
+import { type ProcessCluster } from "@sherd/testkit";
 import type { Counts } from "./counts.ts";
 import type { LibraryName } from "./libraries.ts";
 
@@ -20,31 +20,26 @@ export interface KillsResult {
 
 const COUNTS = fileURLToPath(new URL("./counts.js", import.meta.url));
 const CALLS = 64;
-const NODES = 3;
 const KILL_INTERVAL_MS = 2_000;
-const RESTART_MS_MAX = 120_000;
-const POLL_MS = 100;
 
 const pause = (ms: number): Promise<void> => new Promise((resolve) => setTimeout(resolve, ms));
 
-/** Runs increments through one library while each node is killed once. The launcher restarts the nodes. */
-export async function countUnderKills(cluster: LauncherCluster, library: LibraryName): Promise<KillsResult> {
+/** Runs increments through one library while each node is killed and restarted once. */
+export async function countUnderKills(cluster: ProcessCluster, library: LibraryName): Promise<KillsResult> {
   const prefix = `count:${library}:`;
-  const args = [COUNTS, library, String(cluster.clusterPort), String(CALLS), prefix];
+  const args = [COUNTS, library, String(cluster.firstNode.clusterPort), String(CALLS), prefix];
   const counting = spawn(process.execPath, args, { stdio: ["pipe", "pipe", "inherit"] });
   const lines = createInterface({ input: counting.stdout })[Symbol.asyncIterator]();
   await lines.next();
-  for (let node = 1; node <= NODES; node += 1) {
+  for (const name of cluster.names) {
     await pause(KILL_INTERVAL_MS);
-    const killed = cluster.processId(node);
-    process.kill(killed, "SIGKILL");
-    await waitForRestart(cluster, node, killed);
+    await (await cluster.restart(name)).ready;
   }
   await pause(KILL_INTERVAL_MS);
   counting.stdin.end();
   const { acknowledged, errors } = JSON.parse(String((await lines.next()).value)) as Counts;
   const keys = Object.keys(acknowledged);
-  await using reader = await connect({ addresses: [`127.0.0.1:${cluster.clusterPort}`] });
+  await using reader = await connect({ addresses: [`127.0.0.1:${cluster.firstNode.clusterPort}`] });
   const stored = await reader.getMany(keys);
   const differences = keys.map((key, at) => Number(stored[at]) - (acknowledged[key] as number));
   const sum = (numbers: readonly number[]): number => numbers.reduce((total, one) => total + one, 0);
@@ -56,16 +51,4 @@ export async function countUnderKills(cluster: LauncherCluster, library: Library
     surplus: sum(differences.filter((difference) => difference > 0)),
     lost: -sum(differences.filter((difference) => difference < 0)),
   };
-}
-
-/** Waits until the node has been restarted and is ready. */
-async function waitForRestart(cluster: LauncherCluster, node: number, killed: number): Promise<void> {
-  const untilMs = performance.now() + RESTART_MS_MAX;
-  while (performance.now() < untilMs) {
-    await pause(POLL_MS);
-    if (cluster.processId(node) === killed) continue;
-    const ready = await fetch(cluster.metricsUrl(node).replace("metrics", "readyz")).catch(() => undefined);
-    if (ready?.ok) return;
-  }
-  throw new Error(`node ${node} was not ready ${RESTART_MS_MAX} ms after it was killed`);
 }

@@ -3,8 +3,8 @@
  *
  * Runs a closed-loop load through one library, in its own process, and prints the result as JSON.
  */
-import { createHistogram, performance } from "node:perf_hooks";
 import { GCProfiler, getHeapStatistics } from "node:v8";
+import { afterSeconds, closedLoop, type LoadResult } from "@sherd/testkit";
 import { LIBRARIES, type LibraryName } from "./libraries.ts";
 
 export interface Load {
@@ -30,27 +30,18 @@ const [name, port, command, calls, seconds] = process.argv.slice(2) as [
 ];
 const library = await LIBRARIES[name](Number(port));
 const keys = Array.from({ length: KEYS }, (_, at) => `bench:${at}`);
-const histogram = createHistogram();
-let errors = 0;
+let [sent, errors] = [0, 0];
+const countError = (): void => {
+  errors += 1;
+};
 
-async function work(worker: number, untilMs: number): Promise<void> {
-  for (let at = worker; ; at += 17) {
-    const beganMs = performance.now();
-    if (beganMs >= untilMs) return;
-    const key = keys[at % KEYS] as string;
-    try {
-      await (command === "get" ? library.get(key) : library.set(key, VALUE));
-      histogram.record(Math.max(1, Math.round((performance.now() - beganMs) * 1e6)));
-    } catch {
-      errors += 1;
-    }
-  }
+function callNext(): Promise<unknown> {
+  sent += 1;
+  const key = keys[sent % KEYS] as string;
+  return (command === "get" ? library.get(key) : library.set(key, VALUE)).catch(countError);
 }
 
-const run = async (forSeconds: number): Promise<void> => {
-  const untilMs = performance.now() + 1_000 * forSeconds;
-  await Promise.all(Array.from({ length: Number(calls) }, (_, worker) => work(worker, untilMs)));
-};
+const run = (forSeconds: number): Promise<LoadResult> => closedLoop(Number(calls), afterSeconds(forSeconds), callNext);
 
 interface HeapUse {
   readonly usedHeapSize: number;
@@ -63,15 +54,12 @@ const usedNow = (): number => {
 };
 
 await run(WARM_UP_SECONDS);
-histogram.reset();
 errors = 0;
 const profiler = new GCProfiler();
 profiler.start();
 const cpuBefore = process.cpuUsage();
-const beganMs = performance.now();
 let held = usedNow();
-await run(Number(seconds));
-const tookMs = performance.now() - beganMs;
+const { count, perSecond, p50Ms, p99Ms } = await run(Number(seconds));
 const cpu = process.cpuUsage(cpuBefore);
 // The bytes allocated between two collections are the heap size before the second minus the size after the first.
 let allocated = 0;
@@ -81,11 +69,11 @@ for (const { beforeGC, afterGC } of profiler.stop().statistics) {
 }
 allocated += usedNow() - held;
 const measured: Load = {
-  perSecond: histogram.count / (tookMs / 1_000),
-  p50Ms: histogram.percentile(50) / 1e6,
-  p99Ms: histogram.percentile(99) / 1e6,
-  cpuMicrosPerCall: (cpu.user + cpu.system) / histogram.count,
-  bytesPerCall: allocated / histogram.count,
+  perSecond: (perSecond * (count - errors)) / count,
+  p50Ms,
+  p99Ms,
+  cpuMicrosPerCall: (cpu.user + cpu.system) / count,
+  bytesPerCall: allocated / count,
   errors,
 };
 process.stdout.write(`${JSON.stringify(measured)}\n`);

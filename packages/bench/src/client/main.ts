@@ -13,8 +13,9 @@ import { execFileSync } from "node:child_process";
 import { writeFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { parseArgs } from "node:util";
-import { LauncherCluster, median } from "@sherd/testkit";
+import { median, type ProcessCluster } from "@sherd/testkit";
 import { machine } from "../machine.ts";
+import { withCluster } from "../with-cluster.ts";
 import { countUnderKills, type KillsResult } from "./kills.ts";
 import { LIBRARIES, type LibraryName } from "./libraries.ts";
 import type { Load } from "./load.ts";
@@ -37,8 +38,8 @@ interface Speed extends Load {
 const LOAD = fileURLToPath(new URL("./load.js", import.meta.url));
 const names = Object.keys(LIBRARIES) as LibraryName[];
 
-function measure(cluster: LauncherCluster, library: LibraryName, command: "get" | "set", calls: number): Speed {
-  const args = [LOAD, library, String(cluster.clusterPort), command, String(calls), values.seconds];
+function measure(cluster: ProcessCluster, library: LibraryName, command: "get" | "set", calls: number): Speed {
+  const args = [LOAD, library, String(cluster.firstNode.clusterPort), command, String(calls), values.seconds];
   const load = JSON.parse(execFileSync(process.execPath, args, { encoding: "utf8" })) as Load;
   return { library, command, calls, ...load };
 }
@@ -57,7 +58,7 @@ function medianSpeed(rounds: readonly Speed[]): Speed {
   };
 }
 
-function speeds(cluster: LauncherCluster): Speed[] {
+function speeds(cluster: ProcessCluster): Speed[] {
   const found: Speed[] = [];
   for (const command of ["get", "set"] as const) {
     for (const calls of [1, 64, 512]) {
@@ -101,8 +102,7 @@ function packageSize(): { readonly size: number; readonly unpackedSize: number }
   return { size: packed.size, unpackedSize: packed.unpackedSize };
 }
 
-const cluster = await LauncherCluster.start();
-try {
+await withCluster({}, async (cluster) => {
   const speed = values.only === "kills" ? [] : speeds(cluster);
   const kills: KillsResult[] = [];
   for (const name of values.only === "speed" ? [] : names) {
@@ -114,6 +114,4 @@ try {
   process.stdout.write(`@sherd/client: ${size.size} bytes packed, ${size.unpackedSize} unpacked\n`);
   const report = { when: new Date().toISOString(), machine: machine(), speed, kills, size };
   if (values.record !== undefined) writeFileSync(values.record, `${JSON.stringify(report, undefined, 2)}\n`);
-} finally {
-  await cluster.stop();
-}
+});

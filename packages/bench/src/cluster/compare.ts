@@ -10,9 +10,10 @@
 
 import { join } from "node:path";
 import { parseArgs } from "node:util";
-import { LauncherCluster, median } from "@sherd/testkit";
+import { median, type ProcessCluster } from "@sherd/testkit";
 import { machine } from "../machine.ts";
 import { wholeNumber } from "../options.ts";
+import { withCluster } from "../with-cluster.ts";
 import { type Measured, redisBenchmark, type Series } from "./redis-benchmark.ts";
 
 const { values } = parseArgs({
@@ -53,21 +54,18 @@ process.stdout.write(`CPU steal ${machine().stolenPercent ?? "?"} %\n`);
  */
 async function measureRound(round: number): Promise<void> {
   const cli = join(against, "packages/server/bin/sherd.cjs");
-  const startOurs = (): Promise<LauncherCluster> => LauncherCluster.start({ nodes });
-  const startOther = (): Promise<LauncherCluster> => LauncherCluster.start({ nodes, cli });
-  const [ours, other] = await alternate(round, startOurs, startOther);
-  try {
+  const compare = async (ours: ProcessCluster, other: ProcessCluster): Promise<void> => {
     for (const [series, found] of measured) {
-      const run = (cluster: LauncherCluster) => (): Promise<Measured> =>
-        redisBenchmark(cluster, series, "one per slot");
+      const run = (cluster: ProcessCluster) => (): Promise<Measured> => redisBenchmark(cluster, series, "one per slot");
       for (let at = 0; at < WARM_UPS + pairs; at += 1) {
         const pair = await alternate(round + at, run(ours), run(other));
         if (at >= WARM_UPS) found.push(pair);
       }
     }
-  } finally {
-    await Promise.all([ours.stop(), other.stop()]);
-  }
+  };
+  if (round % 2 === 0)
+    await withCluster({ nodes }, (ours) => withCluster({ nodes, cli }, (other) => compare(ours, other)));
+  else await withCluster({ nodes, cli }, (other) => withCluster({ nodes }, (ours) => compare(ours, other)));
 }
 
 /** Runs both functions in sequence. The parity of `turn` decides which runs first. */

@@ -9,8 +9,8 @@
  */
 import { writeFileSync } from "node:fs";
 import { parseArgs } from "node:util";
-import { LauncherCluster } from "@sherd/testkit";
 import { machine } from "../machine.ts";
+import { withCluster } from "../with-cluster.ts";
 import { syncLatency } from "./disk.ts";
 import { type Measured, redisBenchmark, type Series } from "./redis-benchmark.ts";
 
@@ -36,13 +36,14 @@ const SERIES: readonly Series[] = [
   { command: "get", connections: 64, pipeline: 16, operations: many(3_000_000) },
 ];
 
-const cluster = await LauncherCluster.start({ data: values.data });
-try {
+const startedMs = performance.now();
+await withCluster({ directory: values.data }, async (cluster) => {
+  const readyMs = Math.round(performance.now() - startedMs);
   // Warm up. These runs include JIT compilation and are not counted.
   for (const command of ["set", "get"] as const) {
     await redisBenchmark(cluster, { command, connections: 64, pipeline: 1, operations: many(200_000) }, "one per slot");
   }
-  const before = await syncLatency(cluster.data);
+  const before = await syncLatency(cluster.directory);
   const measured: Measured[] = [];
   for (const keys of ["one per slot", "100,000 random"] as const) {
     for (const series of SERIES) {
@@ -51,20 +52,18 @@ try {
       process.stdout.write(`${row(one)}\n`);
     }
   }
-  const after = await syncLatency(cluster.data);
+  const after = await syncLatency(cluster.directory);
   const report = {
     when: new Date().toISOString(),
     machine: machine(),
-    readyMs: cluster.readyMs,
+    readyMs,
     fdatasyncMs: { before, after },
     measured,
   };
   process.stdout.write(`fdatasync of 160 appended bytes: p50 ${before.p50} ms before, ${after.p50} ms after\n`);
-  process.stdout.write(`ready ${cluster.readyMs} ms after the start\n`);
+  process.stdout.write(`ready ${readyMs} ms after the start\n`);
   if (values.record !== undefined) writeFileSync(values.record, `${JSON.stringify(report, undefined, 2)}\n`);
-} finally {
-  await cluster.stop();
-}
+});
 
 function row(one: Measured): string {
   const { series } = one;

@@ -1,6 +1,6 @@
 import { execFile } from "node:child_process";
 import { promisify } from "node:util";
-import type { LauncherCluster } from "@sherd/testkit";
+import { cpuSecondsOf, type ProcessCluster } from "@sherd/testkit";
 
 export interface Series {
   readonly command: "set" | "get";
@@ -24,12 +24,12 @@ export interface Measured {
 const VALUE_BYTES = 80;
 const run = promisify(execFile);
 
-export async function redisBenchmark(cluster: LauncherCluster, series: Series, keys: Keys): Promise<Measured> {
-  const cpuBefore = cluster.cpuSeconds();
+export async function redisBenchmark(cluster: ProcessCluster, series: Series, keys: Keys): Promise<Measured> {
+  const cpuBefore = cpuSecondsOf(cluster.pids);
   const { stdout } = await run("redis-benchmark", [
     "--cluster",
     "-p",
-    String(cluster.clusterPort),
+    String(cluster.firstNode.clusterPort),
     "-t",
     series.command,
     "-c",
@@ -43,7 +43,7 @@ export async function redisBenchmark(cluster: LauncherCluster, series: Series, k
     ...(keys === "one per slot" ? [] : ["-r", "100000"]),
     "--csv",
   ]);
-  const cpuSeconds = cluster.cpuSeconds() - cpuBefore;
+  const cpuSeconds = cpuSecondsOf(cluster.pids) - cpuBefore;
   // "test","rps","avg_latency_ms","min_latency_ms","p50_latency_ms","p95_latency_ms","p99_latency_ms","max_latency_ms"
   const line = stdout.split("\n").find((candidate) => candidate.startsWith(`"${series.command.toUpperCase()}"`));
   if (line === undefined) throw new Error(`redis-benchmark gave no result: ${stdout}`);

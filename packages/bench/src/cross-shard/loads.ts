@@ -1,7 +1,6 @@
-import { performance } from "node:perf_hooks";
 import { RespConnection } from "@sherd/client";
 import { RespError, textSlot } from "@sherd/client/protocol";
-import { summarizeLatencies } from "@sherd/testkit";
+import { afterSeconds, closedLoop } from "@sherd/testkit";
 import { slotsOf } from "../redis/load.ts";
 
 export const HOST = "127.0.0.1";
@@ -54,21 +53,15 @@ export async function measure(
       RespConnection.open({ host: HOST, port: ports[at % ports.length] as number }),
     ),
   );
-  const latencies: number[] = [];
-  const fromMs = performance.now();
-  const loop = async (connection: RespConnection): Promise<void> => {
-    for (let sentMs = fromMs; sentMs < fromMs + seconds * 1_000; sentMs = performance.now()) {
-      const replies = await Promise.all(operation().map((command) => connection.call(command)));
-      const failure = replies.flat().find((reply) => reply === null || reply instanceof RespError);
-      if (failure !== undefined) throw new Error(`an operation got the reply ${failure?.message ?? "nil"}`);
-      latencies.push(performance.now() - sentMs);
-    }
+  const send = async (client: number): Promise<void> => {
+    const connection = opened[client] as RespConnection;
+    const replies = await Promise.all(operation().map((command) => connection.call(command)));
+    const failure = replies.flat().find((reply) => reply === null || reply instanceof RespError);
+    if (failure !== undefined) throw new Error(`an operation got the reply ${failure?.message ?? "nil"}`);
   };
   try {
-    await Promise.all(opened.map(loop));
+    return await closedLoop(connections, afterSeconds(seconds), send);
   } finally {
     for (const connection of opened) connection.destroy();
   }
-  const perSecond = latencies.length / ((performance.now() - fromMs) / 1_000);
-  return { perSecond, p99Ms: summarizeLatencies(latencies).p99Ms };
 }

@@ -5,9 +5,10 @@
  *   npm run bench -- cross-shard [--seconds 4] [--rounds 3] [--connections 64]
  */
 import { parseArgs } from "node:util";
-import { median, withCluster } from "@sherd/testkit";
+import { median } from "@sherd/testkit";
 import { machineLine } from "../machine.ts";
 import { wholeNumber } from "../options.ts";
+import { withCluster } from "../with-cluster.ts";
 import { loadBullMQ, measureJobs } from "./bullmq.ts";
 import { measure, type Operation, operationsOn, type Rate } from "./loads.ts";
 
@@ -31,9 +32,12 @@ interface Row extends Rate {
 
 const compared = (name: string, rate: Rate, to: Rate): Row => ({ name, ...rate, ratio: rate.perSecond / to.perSecond });
 
-async function runRound(port: number, operations: Awaited<ReturnType<typeof operationsOn>>): Promise<Row[]> {
-  const run = (operation: Operation): Promise<Rate> =>
-    measure([port, port + 1, port + 2], operation, connections, seconds);
+async function runRound(
+  ports: readonly number[],
+  operations: Awaited<ReturnType<typeof operationsOn>>,
+): Promise<Row[]> {
+  const port = ports[0] as number;
+  const run = (operation: Operation): Promise<Rate> => measure(ports, operation, connections, seconds);
   const random = await run(operations.random);
   const rows: Row[] = [
     { name: "two-shard transaction, random keys", ...random },
@@ -66,12 +70,13 @@ function line(samples: readonly Row[]): string {
   return `| ${samples[0]?.name} | ${cell("perSecond", 0, "/s")} | ${cell("p99Ms", 1, " ms")} | ${cell("ratio", 2, "")} |\n`;
 }
 
-await withCluster([], async ({ respPort }) => {
-  const operations = await operationsOn(respPort);
+await withCluster({}, async (cluster) => {
+  const ports = cluster.file.nodes.map((node) => node.respPort);
+  const operations = await operationsOn(cluster.firstNode.respPort);
   const results: Row[][] = [];
   for (let round = 0; round <= rounds; round += 1) {
     process.stderr.write(round === 0 ? "warming up\n" : `round ${round} of ${rounds}\n`);
-    const rows = await runRound(respPort, operations);
+    const rows = await runRound(ports, operations);
     if (round > 0) results.push(rows);
   }
   const lines = results[0]?.map((_, at) => line(results.map((rows) => rows[at] as Row))) ?? [];

@@ -10,12 +10,12 @@
 import { writeFileSync } from "node:fs";
 import { parseArgs } from "node:util";
 import { RespConnection } from "@sherd/client";
-import { LauncherCluster } from "@sherd/testkit";
+import { Bystanders, type ProcessCluster } from "@sherd/testkit";
 import { syncLatency } from "../cluster/disk.ts";
 import { machine } from "../machine.ts";
 import { wholeNumber } from "../options.ts";
 import { pipeline } from "../pipeline.ts";
-import { KEYS as BYSTANDER_KEYS, Bystander } from "./bystander.ts";
+import { withCluster } from "../with-cluster.ts";
 import { NodeDelays } from "./node-delays.ts";
 import { type Phase, Phases } from "./phases.ts";
 
@@ -28,6 +28,8 @@ const SAFETY = 1.6;
 const PARTS = 20;
 /** The checks start after this many parts, because a node is slow just after it has started. */
 const PARTS_BEFORE_CHECK = 5;
+/** The bystander has this many keys without a TTL, so that it uses every shard. */
+const BYSTANDER_KEYS = 64;
 const HOST = "127.0.0.1";
 const POLL_MS = 1_000;
 const HOUR_MS = 3_600_000;
@@ -43,27 +45,23 @@ const { values } = parseArgs({
 });
 const keys = wholeNumber("keys", values.keys, 1);
 const nodes = wholeNumber("nodes", values.nodes, 1);
-const cluster = await LauncherCluster.start({ data: values.data, nodes });
-try {
-  const report = await measure();
-  if (values.record !== undefined) writeFileSync(values.record, `${JSON.stringify(report, undefined, 2)}\n`);
-} finally {
-  await cluster.stop();
-}
+const report = await withCluster({ directory: values.data, nodes }, measure);
+if (values.record !== undefined) writeFileSync(values.record, `${JSON.stringify(report, undefined, 2)}\n`);
 
-async function measure(): Promise<Record<string, unknown>> {
+async function measure(cluster: ProcessCluster): Promise<Record<string, unknown>> {
+  const port = cluster.firstNode.respPort;
   const minutes = values["load-minutes"];
-  const loadMs = minutes === undefined ? await estimatedMs() : Number(minutes) * 60_000;
+  const loadMs = minutes === undefined ? await estimatedMs(port) : Number(minutes) * 60_000;
   const expiresAtMs = Date.now() + QUIET_MS + loadMs;
-  const perSecond = await loadBefore(expiresAtMs);
+  const perSecond = await loadBefore(port, expiresAtMs);
   print("load", `${keys} keys, ${perSecond}/s`);
   await until(expiresAtMs - QUIET_MS);
-  const bystander = new Bystander(HOST, cluster.respPort);
-  const phases = new Phases(bystander, new NodeDelays(cluster, nodes));
+  const bystander = new Bystanders([cluster.firstNode], 1, BYSTANDER_KEYS);
+  const phases = new Phases(bystander, new NodeDelays(cluster));
   await phases.take();
   await until(expiresAtMs);
   const before = printPhase("the ten seconds before", await phases.take());
-  const looking = untilGone(expiresAtMs, phases);
+  const looking = untilGone(port, expiresAtMs, phases);
   await until(expiresAtMs + QUIET_MS);
   const after = printPhase("the ten seconds after", await phases.take());
   const goneAfterSeconds = await looking;
@@ -72,11 +70,11 @@ async function measure(): Promise<Record<string, unknown>> {
   const removedPerSecond = Math.round(keys / Math.max(1, goneAfterSeconds));
   print("undisturbed", `${undisturbed.seconds} seconds of these, max ${undisturbed.maxMs} ms`);
   print("space reclaimed", `${goneAfterSeconds} s after the expiry: ${removedPerSecond} keys/s`);
-  await bystander.stop();
+  await bystander.stopAndCheck();
   return {
     when: new Date().toISOString(),
     machine: machine(),
-    fdatasyncMs: await syncLatency(cluster.data),
+    fdatasyncMs: await syncLatency(cluster.directory),
     nodes,
     keys,
     load: { perSecond },
@@ -88,17 +86,17 @@ async function measure(): Promise<Record<string, unknown>> {
 }
 
 /** Estimates the time to load all keys from a sample. */
-async function estimatedMs(): Promise<number> {
-  const perSecond = await load(Math.min(SAMPLE, keys), Date.now() + HOUR_MS);
+async function estimatedMs(port: number): Promise<number> {
+  const perSecond = await load(port, Math.min(SAMPLE, keys), Date.now() + HOUR_MS);
   return Math.round((keys / perSecond) * SAFETY * 1_000);
 }
 
 /** Loads all keys, in parts, and returns the rate per second. */
-async function loadBefore(expiresAtMs: number): Promise<number> {
+async function loadBefore(port: number, expiresAtMs: number): Promise<number> {
   const beganMs = Date.now();
   for (let part = 1, loaded = 0; part <= PARTS; part += 1) {
     const upTo = Math.round((keys * part) / PARTS);
-    await load(upTo - loaded, expiresAtMs, loaded);
+    await load(port, upTo - loaded, expiresAtMs, loaded);
     loaded = upTo;
     const doneMs = beganMs + ((Date.now() - beganMs) * PARTS) / part;
     if (part >= PARTS_BEFORE_CHECK && doneMs > expiresAtMs - QUIET_MS) {
@@ -108,19 +106,19 @@ async function loadBefore(expiresAtMs: number): Promise<number> {
   return Math.round(keys / ((Date.now() - beganMs) / 1_000));
 }
 
-function load(count: number, expiresAtMs: number, from = 0): Promise<number> {
-  const end = String(expiresAtMs);
+function load(port: number, count: number, expiresAtMs: number, from = 0): Promise<number> {
+  const expiry = String(expiresAtMs);
   return pipeline(
-    cluster.respPort,
+    port,
     count,
-    (connection, at, done) => connection.send(["SET", `ends:${from + at}`, `value ${from + at}`, "PXAT", end], done),
+    (at) => ["SET", `ends:${from + at}`, `value ${from + at}`, "PXAT", expiry],
     (reply) => reply === "OK",
   );
 }
 
 /** Waits until the expired keys are deleted, and returns the seconds since `sinceMs`. DBSIZE counts them until then. */
-async function untilGone(sinceMs: number, phases: Phases): Promise<number> {
-  const connection = await RespConnection.open({ host: HOST, port: cluster.respPort });
+async function untilGone(port: number, sinceMs: number, phases: Phases): Promise<number> {
+  const connection = await RespConnection.open({ host: HOST, port });
   phases.restartSeconds();
   for (;;) {
     await new Promise((resolve) => setTimeout(resolve, POLL_MS));

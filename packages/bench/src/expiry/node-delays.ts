@@ -1,19 +1,17 @@
 import { existsSync, readFileSync } from "node:fs";
 import { performance } from "node:perf_hooks";
-import type { LauncherCluster } from "@sherd/testkit";
+import { type ProcessCluster } from "@sherd/testkit";
 
 const LAG = /^nodejs_eventloop_lag_max_seconds (\S+)$/m;
 
 /** Measures what delays the nodes: event-loop lag and waiting for a CPU. */
 export class NodeDelays {
-  readonly #cluster: LauncherCluster;
-  readonly #count: number;
+  readonly #cluster: ProcessCluster;
   #waitedMs: number;
   #atMs: number = performance.now();
 
-  constructor(cluster: LauncherCluster, count: number) {
+  constructor(cluster: ProcessCluster) {
     this.#cluster = cluster;
-    this.#count = count;
     this.#waitedMs = this.#waited();
   }
 
@@ -23,8 +21,8 @@ export class NodeDelays {
    */
   async takePauseMs(): Promise<number> {
     let longest = 0;
-    for (let node = 1; node <= this.#count; node += 1) {
-      const page = await fetch(this.#cluster.metricsUrl(node));
+    for (const { host, httpPort } of this.#cluster.file.nodes) {
+      const page = await fetch(`http://${host}:${httpPort}/metrics`);
       const seconds = LAG.exec(await page.text())?.[1];
       if (seconds === undefined) throw new Error("the metrics do not include the event-loop lag");
       longest = Math.max(longest, Number(seconds) * 1_000);
@@ -48,8 +46,8 @@ export class NodeDelays {
   /** Returns the total run-queue wait of the nodes' main threads, which run their event loops, in milliseconds. */
   #waited(): number {
     let waitedNs = 0;
-    for (let node = 1; node <= this.#count; node += 1) {
-      const path = `/proc/${this.#cluster.processId(node)}/schedstat`;
+    for (const pid of this.#cluster.pids) {
+      const path = `/proc/${pid}/schedstat`;
       if (existsSync(path)) waitedNs += Number(readFileSync(path, "utf8").split(" ")[1]);
     }
     return waitedNs / 1e6;

@@ -1,5 +1,4 @@
-import { type LatencySummary, StealTime } from "@sherd/testkit";
-import type { Bystander } from "./bystander.ts";
+import { type Bystanders, type LatencySummary, StealTime } from "@sherd/testkit";
 import type { NodeDelays } from "./node-delays.ts";
 
 /** Above these percentages, a second's latency reflects other load on the host rather than sherd. */
@@ -27,20 +26,20 @@ export interface Phase extends LatencySummary {
 
 /** Records the bystander's latencies by phase and by second, together with the system statistics that explain them. */
 export class Phases {
-  readonly #bystander: Bystander;
+  readonly #bystander: Bystanders;
   readonly #nodes: NodeDelays;
   readonly #ofPhase: StealTime = new StealTime();
   readonly #ofSecond: StealTime = new StealTime();
   readonly seconds: Second[] = [];
 
-  constructor(bystander: Bystander, nodes: NodeDelays) {
+  constructor(bystander: Bystanders, nodes: NodeDelays) {
     this.#bystander = bystander;
     this.#nodes = nodes;
   }
 
   /** Returns the measurements since the last call. */
   async take(): Promise<Phase> {
-    const waits = this.#bystander.take();
+    const waits = this.#bystander.takeLatencies();
     return { ...waits, stolenPercent: this.#ofPhase.takePercent(), pauseMs: await this.#nodes.takePauseMs() };
   }
 

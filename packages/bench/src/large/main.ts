@@ -9,15 +9,16 @@
  * It runs only on Linux.
  */
 
-import { existsSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
-import { LauncherCluster, memoryMib } from "@sherd/testkit";
+import { cpuSecondsOf, memoryMib, type ProcessCluster } from "@sherd/testkit";
 import { wholeNumber } from "../options.ts";
 import { pipeline } from "../pipeline.ts";
 import { firstReplyMs } from "../restart/pipeline.ts";
+import { clusterIdIn, withCluster } from "../with-cluster.ts";
 import { bulkLoad } from "./bulk-load.ts";
 import { SortedDataSet, VALUE_BYTES } from "./data-set.ts";
 
@@ -45,29 +46,21 @@ interface Usage {
 const NO_USAGE: Usage = { cpuSeconds: 0, readBytes: 0, writtenBytes: 0 };
 
 const set = new SortedDataSet(Math.round((wholeNumber("gb", values.gb, 1) * 1e9) / VALUE_BYTES));
-const extraArgs = ["--shards", "1", "--memory-mib", values["memory-mib"]];
-const isLoaded = values.data !== undefined && existsSync(join(values.data, "cluster"));
-const data = values.data ?? mkdtempSync(join(tmpdir(), "sherd-large-"));
+const directory = values.data ?? mkdtempSync(join(tmpdir(), "sherd-large-"));
+const options = { directory, nodes: 1, shards: 1, args: ["--memory-mib", values["memory-mib"]] };
 try {
-  if (!isLoaded) await load();
-  const cluster = await LauncherCluster.start({ data, nodes: 1, extraArgs });
-  try {
-    await measure(cluster);
-  } finally {
-    await cluster.stop();
+  if (clusterIdIn(directory) === undefined) {
+    // The first start creates an empty store, which is filled while the node is down.
+    const data = await withCluster(options, async (cluster) => cluster.dataOf("node-1"));
+    bulkLoad(join(data, "store"), set);
   }
+  await withCluster(options, measure);
 } finally {
-  if (values.data === undefined) rmSync(data, { recursive: true });
+  if (values.data === undefined) rmSync(directory, { recursive: true });
 }
 
-async function load(): Promise<void> {
-  const empty = await LauncherCluster.start({ data, nodes: 1, extraArgs });
-  await empty.stop();
-  bulkLoad(join(empty.directory(1), "store"), set);
-}
-
-async function measure(cluster: LauncherCluster): Promise<void> {
-  const port = cluster.respPort;
+async function measure(cluster: ProcessCluster): Promise<void> {
+  const port = cluster.firstNode.respPort;
   let before = NO_USAGE;
   const report = (phase: string, operations?: number): void => {
     const now = usageOf(cluster);
@@ -77,7 +70,7 @@ async function measure(cluster: LauncherCluster): Promise<void> {
         ? `${of("cpuSeconds").toFixed(1)} s of CPU, ${(of("readBytes") / 2 ** 20).toFixed(0)} MiB read`
         : `${(of("cpuSeconds") * 1e6).toFixed(0)} us of CPU, ${(of("readBytes") / 1024).toFixed(1)} KiB read, ${(of("writtenBytes") / 1024).toFixed(1)} KiB written`;
     const [resident, peak] = (["VmRSS", "VmHWM"] as const).map((field) =>
-      memoryMib(cluster.processId(1), field).toFixed(0),
+      memoryMib(cluster.process("node-1").pid, field).toFixed(0),
     );
     process.stdout.write(`${phase.padEnd(28)} ${cost}; RSS ${resident} MiB, peak ${peak} MiB\n`);
     before = now;
@@ -96,20 +89,20 @@ async function measure(cluster: LauncherCluster): Promise<void> {
   report("random writes, each", WRITES);
   // These writes are not flushed yet when the node is killed.
   await writeRandomly(port, 5_000);
-  process.kill(cluster.processId(1), "SIGKILL");
+  await cluster.restart("node-1");
   await firstReplyMs(port, ["SET", set.key(0), set.value(0)], 0);
   await readRandomly(port, 1);
   before = NO_USAGE;
   report("kill -9, to the first write");
 }
 
-function usageOf(cluster: LauncherCluster): Usage {
-  const io = readFileSync(`/proc/${cluster.processId(1)}/io`, "utf8");
+function usageOf(cluster: ProcessCluster): Usage {
+  const io = readFileSync(`/proc/${cluster.process("node-1").pid}/io`, "utf8");
   const field = (name: string): number => Number(new RegExp(`^${name}: (\\d+)`, "m").exec(io)?.[1]);
-  return { cpuSeconds: cluster.cpuSeconds(), readBytes: field("rchar"), writtenBytes: field("wchar") };
+  return { cpuSeconds: cpuSecondsOf(cluster.pids), readBytes: field("rchar"), writtenBytes: field("wchar") };
 }
 
-async function backgroundWorkEnded(cluster: LauncherCluster): Promise<void> {
+async function backgroundWorkEnded(cluster: ProcessCluster): Promise<void> {
   for (;;) {
     const { readBytes } = usageOf(cluster);
     await sleep(QUIET_MS);
@@ -127,7 +120,7 @@ function readRandomly(port: number, count: number): Promise<number> {
   return pipeline(
     port,
     count,
-    (connection, at, done) => connection.send(["GET", set.key(chosen(at))], done),
+    (at) => ["GET", set.key(chosen(at))],
     (reply, at) => reply instanceof Uint8Array && Buffer.compare(reply, set.value(chosen(at))) === 0,
   );
 }
@@ -137,7 +130,7 @@ function writeRandomly(port: number, count: number): Promise<number> {
   return pipeline(
     port,
     count,
-    (connection, at, done) => connection.send(["SET", set.key(chosen(at)), set.value(chosen(at))], done),
+    (at) => ["SET", set.key(chosen(at)), set.value(chosen(at))],
     (reply) => reply === "OK",
   );
 }

@@ -1,8 +1,7 @@
 import { connect, type Socket } from "node:net";
-import { performance } from "node:perf_hooks";
 import { RespConnection } from "@sherd/client";
 import { textSlot } from "@sherd/client/protocol";
-import { summarizeLatencies } from "@sherd/testkit";
+import { afterSeconds, closedLoop } from "@sherd/testkit";
 import { ReplyCounter } from "./reply-counter.ts";
 import type { CommandTemplate, Test } from "./tests.ts";
 
@@ -25,16 +24,16 @@ class LeaderMoved extends Error {}
 
 const TRIES_MAX = 10;
 
-/** Runs `use` with a new `Load`, and repeats it if a leader changes meanwhile. */
+/** Runs `use` with a new `LoadGenerator`, and repeats it if a leader changes meanwhile. */
 export async function withLoad<Result>(
   port: number,
   keys: number,
   members: number,
-  use: (load: Load) => Promise<Result>,
+  use: (load: LoadGenerator) => Promise<Result>,
 ): Promise<Result> {
   for (let tries = 1; ; tries += 1) {
     try {
-      return await use(await Load.on(port, keys, members));
+      return await use(await LoadGenerator.on(port, keys, members));
     } catch (error) {
       if (!(error instanceof LeaderMoved) || tries === TRIES_MAX) throw error;
       process.stderr.write(`${error.message.trim()}: retrying\n`);
@@ -72,7 +71,7 @@ const below = (end: number): number => Math.floor(Math.random() * end);
  * slots, whereas redis-benchmark uses a single slot per node. Each connection is a closed loop. Replies are counted but
  * not parsed, to keep the generator cheap. All requested data must exist; an error or null reply ends the run.
  */
-export class Load {
+export class LoadGenerator {
   readonly #shares: readonly LeaderKeys[];
   readonly #members: number;
 
@@ -84,7 +83,7 @@ export class Load {
   /**
    * Asks the node at `port` for the slot map, and assigns the `keys` to their leaders. Each key has `members` elements.
    */
-  static async on(port: number, keys: number, members: number): Promise<Load> {
+  static async on(port: number, keys: number, members: number): Promise<LoadGenerator> {
     const slots = await slotsOf(port);
     const shares = new Map<number, LeaderKeys>();
     const owners: LeaderKeys[] = [];
@@ -96,7 +95,7 @@ export class Load {
     for (let number = 0; number < keys; number += 1) {
       (owners[textSlot(textOf(number))] as LeaderKeys).keys.push(number);
     }
-    return new Load(
+    return new LoadGenerator(
       [...shares.values()].filter((share) => share.keys.length > 0),
       members,
     );
@@ -119,68 +118,83 @@ export class Load {
   }
 
   async measure(test: Test, connections: number, seconds: number): Promise<Measured> {
-    const endMs = performance.now() + seconds * 1_000;
+    const isOver = afterSeconds(seconds);
     const drawn = this.#shares.map(
       ({ keys }): Draw => ({
         key: () => keys[below(keys.length)] as number,
         member: () => below(this.#members),
-        isOver: () => performance.now() >= endMs,
+        isOver,
       }),
     );
     return this.#run(test, connections, drawn);
   }
 
   async #run(test: Test, connections: number, drawn: readonly Draw[]): Promise<Measured> {
-    const fromMs = performance.now();
-    const latencies: number[] = [];
-    const ends = await Promise.allSettled(
-      Array.from({ length: connections }, (_, at) => {
-        const share = at % this.#shares.length;
-        return loop((this.#shares[share] as LeaderKeys).port, test, drawn[share] as Draw, latencies);
-      }),
-    );
-    for (const end of ends) if (end.status === "rejected") throw end.reason;
-    const seconds = (performance.now() - fromMs) / 1_000;
-    const { p50Ms, p99Ms } = summarizeLatencies(latencies);
-    const operations = latencies.length * test.pipeline;
-    return { operations, perSecond: operations / seconds, p50Ms, p99Ms };
+    const drawOf = (client: number): Draw => drawn[client % drawn.length] as Draw;
+    const clients = Array.from({ length: connections }, (_, client) => {
+      const { port } = this.#shares[client % this.#shares.length] as LeaderKeys;
+      return new BatchConnection(port, test, drawOf(client));
+    });
+    try {
+      const { count, perSecond, p50Ms, p99Ms } = await closedLoop(
+        connections,
+        (client) => drawOf(client).isOver(),
+        (client) => (clients[client] as BatchConnection).sendBatch(),
+      );
+      return { operations: count * test.pipeline, perSecond: perSecond * test.pipeline, p50Ms, p99Ms };
+    } finally {
+      for (const client of clients) client.destroy();
+    }
   }
 }
 
-/** One connection's loop: send a batch, wait for all of its replies, record the latency, and repeat. */
-function loop(port: number, test: Test, draw: Draw, latencies: number[]): Promise<void> {
-  const draws = drawsOf(draw);
-  const batches = test.commands.map((_, first) => new Batch(test, first, draws));
-  let next = 0;
-  let awaited = 0;
-  let sentMs = 0;
-  const replies = new ReplyCounter();
-  return new Promise((resolve, reject) => {
-    const send = (socket: Socket): void => {
-      const batch = batches[next % batches.length] as Batch;
-      next += test.pipeline;
-      awaited += test.pipeline;
-      sentMs = performance.now();
-      socket.write(batch.drawn());
-    };
-    const take = (count: number, bytes: Uint8Array): boolean => {
-      replies.take(bytes, count);
-      if (replies.refusal !== undefined) {
-        const message = `${test.name} got the reply ${replies.refusal}`;
-        reject(replies.refusal.startsWith("-MOVED") ? new LeaderMoved(message) : new Error(message));
-        socket.destroy();
-      } else if (replies.count === awaited) {
-        latencies.push(performance.now() - sentMs);
-        if (draw.isOver()) socket.end();
-        else send(socket);
-      }
+/** A connection that sends one pipeline of a test's commands at a time. */
+class BatchConnection {
+  readonly #test: Test;
+  readonly #batches: readonly Batch[];
+  readonly #socket: Socket;
+  readonly #replies: ReplyCounter = new ReplyCounter();
+  #sent = 0;
+  #resolve: () => void = () => {};
+  #reject: (error: Error) => void = () => {};
+
+  constructor(port: number, test: Test, draw: Draw) {
+    const draws = drawsOf(draw);
+    this.#test = test;
+    this.#batches = test.commands.map((_, first) => new Batch(test, first, draws));
+    const callback = (length: number, bytes: Uint8Array): boolean => {
+      this.#receive(bytes, length);
       return true;
     };
-    const onread = { buffer: new Uint8Array(READ_BUFFER_BYTES), callback: take };
-    const socket = connect({ host: HOST, port, noDelay: true, onread }, () => send(socket));
-    socket.on("error", reject);
-    socket.on("close", () => resolve());
-  });
+    const onread = { buffer: new Uint8Array(READ_BUFFER_BYTES), callback };
+    this.#socket = connect({ host: HOST, port, noDelay: true, onread });
+    this.#socket.on("error", (error) => this.#reject(error));
+    this.#socket.on("close", () => this.#reject(new Error(`port ${port} closed the connection`)));
+  }
+
+  /** Resolves when all replies to the batch have arrived. */
+  sendBatch(): Promise<void> {
+    const batch = this.#batches[this.#sent % this.#batches.length] as Batch;
+    this.#sent += this.#test.pipeline;
+    return new Promise((resolve, reject) => {
+      this.#resolve = resolve;
+      this.#reject = reject;
+      this.#socket.write(batch.drawn());
+    });
+  }
+
+  destroy(): void {
+    this.#socket.destroy();
+  }
+
+  #receive(bytes: Uint8Array, length: number): void {
+    this.#replies.take(bytes, length);
+    const { refusal, count } = this.#replies;
+    if (refusal !== undefined) {
+      const message = `${this.#test.name} got the reply ${refusal}`;
+      this.#reject(refusal.startsWith("-MOVED") ? new LeaderMoved(message) : new Error(message));
+    } else if (count === this.#sent) this.#resolve();
+  }
 }
 
 /** The number generator for each placeholder. */

@@ -18,9 +18,10 @@ import { once } from "node:events";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
 import { Worker } from "node:worker_threads";
-import { cpuSecondsOf, median, withCluster } from "@sherd/testkit";
+import { cpuSecondsOf, median } from "@sherd/testkit";
 import { machineLine } from "../machine.ts";
 import { wholeNumber } from "../options.ts";
+import { withCluster } from "../with-cluster.ts";
 import type { BystanderTask } from "./bystander.ts";
 import { type Measured, withLoad } from "./load.ts";
 import { RedisCluster } from "./redis-cluster.ts";
@@ -66,9 +67,12 @@ interface Result extends Measured {
 type Round = readonly [sherd: Result, redis: Result];
 
 const bystander = values.bystander ? new Worker(new URL("bystander.js", import.meta.url)) : undefined;
-await withCluster([], async (sherd) => {
-  const redis = await RedisCluster.start(join(sherd.data, "redis"));
-  const targets = [sherd, redis].map((one): Target => ({ port: one.clusterPort, processIds: one.processIds() }));
+await withCluster({}, async (sherd) => {
+  const redis = await RedisCluster.start(join(sherd.directory, "redis"));
+  const targets: Target[] = [
+    { port: sherd.firstNode.clusterPort, processIds: sherd.pids },
+    { port: redis.clusterPort, processIds: redis.processIds() },
+  ];
   try {
     await compare(targets);
   } finally {

@@ -8,19 +8,20 @@
 import { renameSync, writeFileSync } from "node:fs";
 import { performance } from "node:perf_hooks";
 import { parseArgs } from "node:util";
-import { type LatencySummary, LauncherCluster, StealTime } from "@sherd/testkit";
+import { Bystanders, type LatencySummary, type ProcessCluster, StealTime, sherd } from "@sherd/testkit";
 import { syncLatency } from "../cluster/disk.ts";
-import { Bystander } from "../expiry/bystander.ts";
 import { machine } from "../machine.ts";
 import { wholeNumber } from "../options.ts";
 import { pipeline } from "../pipeline.ts";
+import { withCluster } from "../with-cluster.ts";
 import { isFullyReplicated } from "./replication-status.ts";
 
-const HOST = "127.0.0.1";
 const PHASE_MS = 10_000;
 const POLL_MS = 200;
-/** The node that loses its disk. The clients use node 1. */
-const LOST = 2;
+/** The node that loses its disk. The clients use node-1. */
+const LOST = "node-2";
+/** Each client has this many keys, so that it uses every shard. */
+const CLIENT_KEYS = 64;
 const VALUE_BYTES = 1_000;
 const READS = 100_000;
 
@@ -42,26 +43,21 @@ const valueOf = (at: number): Uint8Array => {
   return noise.subarray(from, from + VALUE_BYTES);
 };
 
-const cluster = await LauncherCluster.start({ data: values.data });
-try {
-  const report = await measure();
-  if (values.record !== undefined) writeFileSync(values.record, `${JSON.stringify(report, undefined, 2)}\n`);
-} finally {
-  await cluster.stop();
-}
+const report = await withCluster({ directory: values.data }, measure);
+if (values.record !== undefined) writeFileSync(values.record, `${JSON.stringify(report, undefined, 2)}\n`);
 
-async function measure(): Promise<Record<string, unknown>> {
+async function measure(cluster: ProcessCluster): Promise<Record<string, unknown>> {
   const perSecond = await pipeline(
-    cluster.respPort,
+    cluster.firstNode.respPort,
     keys,
-    (connection, at, done) => connection.send(["SET", `data:${at}`, valueOf(at)], done),
+    (at) => ["SET", `data:${at}`, valueOf(at)],
     (reply) => reply === "OK",
   );
   print("load", `${megabytes} MB in ${keys} keys, ${perSecond}/s`);
-  const others = new Bystander(HOST, cluster.respPort, clients);
+  const others = new Bystanders([cluster.firstNode], clients, CLIENT_KEYS);
   const stolen = new StealTime();
   const phase = (what: string): LatencySummary & { readonly stolenPercent: number | undefined } => {
-    const waits = { ...others.take(), stolenPercent: stolen.takePercent() };
+    const waits = { ...others.takeLatencies(), stolenPercent: stolen.takePercent() };
     const { count, p50Ms, p99Ms, maxMs, stolenPercent } = waits;
     print(
       what,
@@ -75,38 +71,39 @@ async function measure(): Promise<Record<string, unknown>> {
   await pause(PHASE_MS);
   const before = phase("before");
 
-  process.kill(cluster.processId(LOST), "SIGKILL");
-  // Remove the directory atomically, before the launcher restarts the node.
-  renameSync(cluster.directory(LOST), `${cluster.directory(LOST)}.lost`);
+  await cluster.kill(LOST);
+  renameSync(cluster.dataOf(LOST), `${cluster.dataOf(LOST)}.lost`);
+  // As under a supervisor, the node waits for the operator instead of exiting.
+  cluster.spawn(LOST, "--patient");
   const lostAt = performance.now();
   for (;;) {
-    const { code, output } = await cluster.runCli("cluster", "replace", `node-${LOST}`);
+    const { code, output } = await sherd("cluster", "replace", LOST, "--http-port", `${cluster.firstNode.httpPort}`);
     if (code === 0) break;
     if (performance.now() - lostAt > 6 * PHASE_MS) throw new Error(`the node could not be replaced: ${output}`);
     await pause(POLL_MS);
   }
   const acceptedAt = performance.now();
   const lost = phase("until replace was accepted");
-  while (!(await isFullyReplicated(cluster.statusUrl(LOST)))) await pause(POLL_MS);
+  while (!(await isFullyReplicated(cluster.node(LOST)))) await pause(POLL_MS);
   const seconds = Number(((performance.now() - acceptedAt) / 1_000).toFixed(1));
   const meanwhile = phase("until all was replicated");
   print("three replicas again", `after ${seconds} s; p99 ${times(meanwhile, before)} times the baseline`);
   await pause(PHASE_MS);
   const after = phase("after");
-  await others.stop();
+  await others.stopAndCheck();
 
   const chosen = Uint32Array.from({ length: Math.min(READS, keys) }, () => Math.floor(Math.random() * keys));
   await pipeline(
-    cluster.respPort,
+    cluster.firstNode.respPort,
     chosen.length,
-    (connection, at, done) => connection.send(["GET", `data:${chosen[at]}`], done),
+    (at) => ["GET", `data:${chosen[at]}`],
     (reply, at) => reply instanceof Uint8Array && Buffer.compare(reply, valueOf(chosen[at] as number)) === 0,
   );
   print("read back", `${chosen.length} keys, all as they were written`);
   return {
     when: new Date().toISOString(),
     machine: machine(),
-    fdatasyncMs: await syncLatency(cluster.data),
+    fdatasyncMs: await syncLatency(cluster.directory),
     megabytes,
     clients,
     load: { perSecond },

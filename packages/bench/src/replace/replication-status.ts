@@ -1,3 +1,5 @@
+import type { NodeSpec } from "@sherd/testkit";
+
 /** The fields of `GET /status` that this module reads. */
 interface Status {
   readonly id: string;
@@ -19,8 +21,8 @@ const COPIES = 3;
  * Returns true if the new node has a healthy replica of every group and the old node has left the cluster map. The old
  * node leaves only when no group has a replica on it any more.
  */
-export async function isFullyReplicated(statusUrl: string): Promise<boolean> {
-  const status = await fetchStatus(statusUrl);
+export async function isFullyReplicated({ host, httpPort }: NodeSpec): Promise<boolean> {
+  const status = await fetchStatus(`http://${host}:${httpPort}/status`);
   if (status === undefined) return false;
   const { id, ready, groups, map } = status;
   const all = [map.metaReplicas, ...[...map.shards, ...(map.slotlessShards ?? [])].map(({ replicas }) => replicas)];

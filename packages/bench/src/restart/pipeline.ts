@@ -10,7 +10,7 @@ export function load(port: number, data: DataSet): Promise<number> {
   return pipeline(
     port,
     data.keys,
-    (connection, at, done) => connection.send(["SET", data.key(at), data.value(at)], done),
+    (at) => ["SET", data.key(at), data.value(at)],
     (reply) => reply === "OK",
   );
 }
@@ -21,7 +21,7 @@ export function readRandomly(port: number, data: DataSet, count: number): Promis
   return pipeline(
     port,
     count,
-    (connection, at, done) => connection.send(["GET", data.key(chosen[at] as number)], done),
+    (at) => ["GET", data.key(chosen[at] as number)],
     (reply, at) => reply instanceof Uint8Array && Buffer.compare(reply, data.value(chosen[at] as number)) === 0,
   );
 }

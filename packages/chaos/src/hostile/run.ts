@@ -1,9 +1,8 @@
 import { performance } from "node:perf_hooks";
 import { setTimeout as sleep } from "node:timers/promises";
-import { memoryMib, ProcessCluster, resetPeakMemory, StealTime } from "@sherd/testkit";
+import { Bystanders, memoryMib, ProcessCluster, resetPeakMemory, StealTime } from "@sherd/testkit";
 import { type Attack, Tally } from "./attack.ts";
 import { AttackerProcess } from "./attacker-process.ts";
-import { Bystanders } from "./bystanders.ts";
 
 /** The smallest round memory budget with which a node accepts everything that is within the limits. */
 export const MEMORY_MIB_DEFAULT = 3_072;
@@ -59,7 +58,7 @@ export async function runHostile(options: HostileOptions, print: (line: string) 
     const [target, other] = nodes;
     if (target === undefined || other === undefined) throw new Error("the cluster must have at least two nodes");
     const bystanders = new Bystanders(nodes, BYSTANDERS);
-    const pids = cluster.names.map((name) => cluster.process(name).pid);
+    const { pids } = cluster;
     const failures: string[] = [];
 
     const measure = async (name: string, what: string, run: () => Promise<Tally>): Promise<HostileRow> => {

@@ -1,5 +1,6 @@
 import { RespConnection, RespError } from "@sherd/client";
-import { type LatencySummary, type NodeSpec, summarizeLatencies } from "@sherd/testkit";
+import type { NodeSpec } from "./process-cluster.ts";
+import { type LatencySummary, summarizeLatencies } from "./statistics.ts";
 
 /** The pause between a bystander's requests. Bystanders are light background traffic, not a benchmark. */
 const PAUSE_MS = 4;
@@ -12,28 +13,49 @@ const REPLY_TIMEOUT_MS = 120_000;
 /** Transient errors. They are not wrong results, and the request can be retried. */
 const TRANSIENT_ERRORS = new Set(["CLUSTERDOWN", "TRYAGAIN", "INDETERMINATE"]);
 
-/** Well-behaved clients, spread over all nodes. Each writes increasing numbers to its own key and reads them back. */
+/**
+ * Well-behaved background clients, spread over the given nodes. Each writes increasing numbers to its own keys, reads
+ * them back, and records the latencies.
+ */
 export class Bystanders {
   readonly #nodes: readonly NodeSpec[];
   readonly #loops: Promise<void>[] = [];
   readonly #connections: RespConnection[] = [];
-  readonly #values: (number | undefined)[] = [];
+  readonly #keysEach: number;
+  /** The last acknowledged value of each key. */
+  readonly #values: Map<string, number> = new Map();
   readonly #latenciesMs: number[] = [];
+  #longestMs = 0;
   #stopped = false;
   /** Descriptions of incorrect replies. Any entry fails the run. */
   readonly wrong: string[] = [];
-  /** Counts transient errors by message. They mean that a leader was lost, which happens only on an overloaded host. */
+  /** Counts transient errors by message. They mean that a leader was lost or a node was overloaded. */
   readonly refused: Map<string, number> = new Map();
   acknowledged = 0;
 
-  constructor(nodes: readonly NodeSpec[], count: number) {
+  constructor(nodes: readonly NodeSpec[], count: number, keysEach = 1) {
     this.#nodes = nodes;
+    this.#keysEach = keysEach;
     for (let id = 0; id < count; id += 1) this.#loops.push(this.#run(id));
   }
 
   /** Summarizes the latencies since the last call. */
   takeLatencies(): LatencySummary {
     return summarizeLatencies(this.#latenciesMs.splice(0), 2);
+  }
+
+  /** Returns the highest latency among the requests that completed since the last call of this method. */
+  takeLongestMs(): number {
+    const longestMs = this.#longestMs;
+    this.#longestMs = 0;
+    return Number(longestMs.toFixed(1));
+  }
+
+  /** Stops the clients, and throws if any of them has received an error or an incorrect reply. */
+  async stopAndCheck(): Promise<void> {
+    await this.stop();
+    const failures = [...this.wrong, ...this.refused.keys()];
+    if (failures.length > 0) throw new Error(`the bystanders were disturbed:\n${failures.join("\n")}`);
   }
 
   async stop(): Promise<void> {
@@ -45,10 +67,9 @@ export class Bystanders {
   /** Reads every key through `node`, and adds missing or stale values to `wrong`. */
   async verify(node: NodeSpec): Promise<void> {
     const connection = new RespConnection({ host: node.host, port: node.respPort, replyTimeoutMs: REPLY_TIMEOUT_MS });
-    for (const [id, value] of this.#values.entries()) {
-      if (value === undefined) continue;
-      const found = await this.#read(connection, keyOf(id));
-      if (!(Number(found) >= value)) this.wrong.push(`${keyOf(id)} is ${found}; ${value} was acknowledged`);
+    for (const [key, value] of this.#values) {
+      const found = await this.#read(connection, key);
+      if (!(Number(found) >= value)) this.wrong.push(`${key} is ${found}; ${value} was acknowledged`);
     }
     connection.destroy();
   }
@@ -69,10 +90,11 @@ export class Bystanders {
     const connection = new RespConnection({ host: node.host, port: node.respPort, replyTimeoutMs: REPLY_TIMEOUT_MS });
     this.#connections.push(connection);
     for (let value = 1; !this.#stopped; value += 1) {
-      await this.#request(connection, ["SET", keyOf(id), String(value)], "OK");
+      const key = `bystander:${id * this.#keysEach + (value % this.#keysEach)}`;
+      await this.#request(connection, ["SET", key, String(value)], "OK");
       this.acknowledged += 1;
-      this.#values[id] = value;
-      await this.#request(connection, ["GET", keyOf(id)], String(value));
+      this.#values.set(key, value);
+      await this.#request(connection, ["GET", key], String(value));
       await new Promise((resolve) => setTimeout(resolve, PAUSE_MS));
     }
   }
@@ -80,7 +102,9 @@ export class Bystanders {
   async #request(connection: RespConnection, args: string[], expected: string): Promise<void> {
     const startedMs = performance.now();
     const reply = await connection.call(args).catch(describeError);
-    this.#latenciesMs.push(performance.now() - startedMs);
+    const tookMs = performance.now() - startedMs;
+    this.#latenciesMs.push(tookMs);
+    this.#longestMs = Math.max(this.#longestMs, tookMs);
     if (reply instanceof RespError && TRANSIENT_ERRORS.has(reply.kind)) {
       this.refused.set(reply.message, (this.refused.get(reply.message) ?? 0) + 1);
       return this.#request(connection, args, expected);
@@ -93,5 +117,4 @@ export class Bystanders {
 }
 
 const describeError = (error: Error): string => `(${error.message})`;
-const keyOf = (id: number): string => `bystander:${id}`;
 const text = (value: unknown): string => (value instanceof Uint8Array ? Buffer.from(value).toString() : String(value));

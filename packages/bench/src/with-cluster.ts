@@ -1,0 +1,49 @@
+import { existsSync, readFileSync } from "node:fs";
+import { totalmem } from "node:os";
+import { join } from "node:path";
+import { type ClusterSpec, ProcessCluster } from "@sherd/testkit";
+import { MEMORY_BUDGET_BYTES_MIN } from "sherd/core/base";
+
+interface ClusterOptions {
+  readonly nodes?: number;
+  readonly shards?: number;
+  /** A directory that is kept. If it holds the cluster of an earlier run, that cluster is started again. */
+  readonly directory?: string | undefined;
+  /** The path of another build's `bin/sherd.cjs`. */
+  readonly cli?: string;
+  /** Additional arguments for each node. */
+  readonly args?: readonly string[];
+}
+
+/** Starts a cluster, of three nodes and five shards by default, runs `use` with it, and shuts it down. */
+export async function withCluster<Result>(
+  options: ClusterOptions,
+  use: (cluster: ProcessCluster) => Promise<Result>,
+): Promise<Result> {
+  const { nodes = 3, shards = 5, directory, cli, args = [] } = options;
+  const planned = await ProcessCluster.plan({ nodes, shards });
+  const file = { ...planned, cluster: clusterIdIn(directory) ?? planned.cluster };
+  // The nodes share half of the host's memory, as under `sherd start`. A variable sets the budget, because an argument
+  // can override it and older builds ignore it. With a given cache size, each node chooses a budget that fits it.
+  const budgetMib = Math.floor(Math.max(totalmem() / 2 / nodes, MEMORY_BUDGET_BYTES_MIN) / 2 ** 20);
+  const runner = args.includes("--cache-mib") ? [] : ["env", `SHERD_MEMORY_MIB=${budgetMib}`];
+  const cluster = new ProcessCluster(file, { directory, args: () => args, cli: () => cli, runner: () => runner });
+  try {
+    await cluster.startAll();
+    const result = await use(cluster);
+    await Promise.all(cluster.names.map((name) => cluster.terminate(name)));
+    return result;
+  } catch (error) {
+    for (const name of cluster.names) process.stderr.write(cluster.output(name));
+    throw error;
+  } finally {
+    await cluster.dispose();
+  }
+}
+
+/** Returns the id of the cluster that an earlier run has left in the directory. */
+export function clusterIdIn(directory: string | undefined): string | undefined {
+  if (directory === undefined) return undefined;
+  const path = join(directory, "cluster.json");
+  return existsSync(path) ? (JSON.parse(readFileSync(path, "utf8")) as ClusterSpec).cluster : undefined;
+}
