@@ -18,13 +18,6 @@ const WASM_FOLDER = new URL("../../server/wasm/", import.meta.url);
  * must not reach this limit, and need over 100 instructions for each element of a collection.
  */
 const SCRIPT_INSTRUCTIONS_MAX = 200_000;
-/**
- * All nodes of all clusters share one engine, because each engine reserves memory. This is safe because a script's
- * execution does not depend on earlier ones.
- */
-const scripts = new ScriptEngine((file) => readFileSync(new URL(file, WASM_FOLDER)), latin1, {
-  instructionsMax: SCRIPT_INSTRUCTIONS_MAX,
-});
 
 let wasm: Uint8Array | undefined;
 
@@ -76,6 +69,11 @@ export class Cluster {
     this.recorder = new Recorder(world);
     const agreement = new Agreement(world, (slot) => shardOf(this.plan, slot), options.sizes);
     this.handovers = agreement.handovers;
+    // The nodes share one engine, because each engine reserves memory. Runs must not share it: compiling a script reads
+    // the clock, so the scripts that an earlier run has left in the cache would change this one.
+    const scripts = new ScriptEngine((file) => readFileSync(new URL(file, WASM_FOLDER)), latin1, {
+      instructionsMax: SCRIPT_INSTRUCTIONS_MAX,
+    });
     const host = (info: NodeInfo, plan: ClusterMap): SimHost =>
       new SimHost({
         world,

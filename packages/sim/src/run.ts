@@ -81,7 +81,9 @@ const LIVENESS_MS = 30_000;
 /** How many of a key's operations a report shows before and after those that cannot be linearized. */
 const HISTORY_BEFORE = 40;
 const HISTORY_AFTER = 15;
+/** After the faults, the clients go on for this time, or until they have sent this share of the steps once more. */
 const SETTLE_MS = 3_000;
+const SETTLE_STEPS = 0.25;
 /** The recovery time if replicas must still be created or moved, which happens one at a time. */
 const MEMBERS_MS = 60_000;
 /** The number of spare hosts that may join the cluster. */
@@ -244,11 +246,14 @@ class Run {
     this.#upgrade?.end();
     this.#members?.end();
     this.#faults.stop();
-    world.run(world.nowMs + SETTLE_MS);
+    const settledMs = world.nowMs + SETTLE_MS;
+    const operationsMax = this.#recorder.operations + this.#options.steps * SETTLE_STEPS;
+    world.run(settledMs, () => this.#recorder.operations >= operationsMax);
     for (const client of this.#clients) client.stop();
     this.#resharding?.end();
     this.#modelled.stop();
     this.#transactions?.stop();
+    world.run(settledMs);
     if (this.#faults.budget.budgetExceeded) return this.#checkHistories();
     if (this.#members !== undefined) this.#restartMembers(this.#members);
     this.#awaitService();

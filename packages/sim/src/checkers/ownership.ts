@@ -1,5 +1,5 @@
 import { SLOT_COUNT } from "sherd/core/base";
-import { allShardsOf, type ClusterMap } from "sherd/core/replication/cluster";
+import { allShardsOf, type ClusterMap, type ShardInfo } from "sherd/core/replication/cluster";
 import { Violation } from "../world/index.ts";
 
 /**
@@ -14,25 +14,16 @@ export class SlotOwnership {
     const shards = allShardsOf(map);
     // A joining node has an empty map until it has contacted the cluster.
     if (shards.length === 0) return;
-    const owners = new Array<number | undefined>(SLOT_COUNT);
+    checkSlots(node, shards);
     const replicas = new Set<number>(metaReplicas.map(({ replica }) => replica));
     let members = metaReplicas.length;
     for (const shard of shards) {
-      for (const { from, to } of shard.slots) {
-        for (let slot = from; slot <= to; slot += 1) {
-          const other = owners[slot];
-          if (other !== undefined) throw wrong(`${node}: slot ${slot} belongs to shards ${other} and ${shard.group}`);
-          owners[slot] = shard.group;
-        }
-      }
       members += shard.replicas.length;
       for (const { replica } of shard.replicas) replicas.add(replica);
       if (new Set(shard.replicas.map((member) => member.node)).size < shard.replicas.length) {
         throw wrong(`${node}: shard ${shard.group} has two replicas on one node`);
       }
     }
-    const free = owners.findIndex((owner) => owner === undefined);
-    if (free >= 0) throw wrong(`${node}: slot ${free} belongs to no shard`);
     if (replicas.size < members) throw wrong(`${node}: a replica id is used twice`);
     this.#compare(node, version, JSON.stringify([shards, metaReplicas, coordinator, settings]));
   }
@@ -43,6 +34,18 @@ export class SlotOwnership {
     else if (other.shards !== shards)
       throw wrong(`the maps ${version} of ${other.node} and ${node} differ in their shards`);
   }
+}
+
+function checkSlots(node: string, shards: readonly ShardInfo[]): void {
+  const ranges = shards.flatMap(({ group, slots }) => slots.map(({ from, to }) => ({ from, to, group })));
+  let previous = { to: -1, group: 0 };
+  for (const range of ranges.sort((one, other) => one.from - other.from)) {
+    const { from, group } = range;
+    if (from <= previous.to) throw wrong(`${node}: slot ${from} belongs to shards ${previous.group} and ${group}`);
+    if (from > previous.to + 1) break;
+    previous = range;
+  }
+  if (previous.to < SLOT_COUNT - 1) throw wrong(`${node}: slot ${previous.to + 1} belongs to no shard`);
 }
 
 const wrong = (detail: string): Violation => new Violation("every slot has exactly one owner", detail);

@@ -243,10 +243,11 @@ export class Boot {
       };
       this.#after(Math.max(0, ms + random.between(-TICK_JITTER_MS, TICK_JITTER_MS)), ring);
     });
+    const { newest } = node.components.upgrade.levels;
     env.pass = () => {
       node.components.loop.runIteration();
       clock.afterIteration();
-      checkLevels(node);
+      checkLevels(node, newest);
       watcher.onIterationEnd(node);
     };
     world.trace.event(`${self.name} serves`);
@@ -281,13 +282,14 @@ export class Boot {
 /**
  * Fails the run if a node has a format level that its release does not support. A real one would stop or misread data.
  */
-function checkLevels(node: Node): void {
-  const { newest, inForce } = node.components.upgrade.levels;
-  if (inForce <= newest) return;
-  throw new Violation(
-    "no release receives a format level that it cannot read",
-    `node ${node.id} supports format level ${newest}, but level ${inForce} is active`,
-  );
+function checkLevels(node: Node, newest: number): void {
+  for (const { stateMachine } of node.components.replicas.values()) {
+    if (stateMachine.level <= newest) continue;
+    throw new Violation(
+      "no release receives a format level that it cannot read",
+      `node ${node.id} supports format level ${newest}, but level ${stateMachine.level} is active`,
+    );
+  }
 }
 
 /**

@@ -219,6 +219,7 @@ function watchContext(context: CommandContext, rows: string[], changes: RowChang
 
 /** The message kinds, by the first byte of the message (docs/formats/messages.md). */
 const MESSAGE_KINDS = ["", "raft", "transfer", "forward", "answer", "hints", "map wanted", "map", "published"];
+const MESSAGE_COUNTERS = MESSAGE_KINDS.map((kind) => `message: ${kind}`);
 
 const FORWARD = 3;
 const REQUEST_AT = 1;
@@ -241,11 +242,11 @@ export function observeLinks(
   return {
     send: (to, message) => {
       process.request("links send");
-      coverage.count(`message: ${MESSAGE_KINDS[message[0] ?? 0] ?? "?"}`);
-      const view = new DataView(message.buffer, message.byteOffset, message.length);
-      const forwards = message[0] === FORWARD;
-      watcher.onSent(message, forwards ? view.getBigUint64(REQUEST_AT, true) : undefined);
-      const numbered = forwards ? numberOf(view) : undefined;
+      coverage.count(MESSAGE_COUNTERS[message[0] ?? 0] ?? "message: ?");
+      const forward =
+        message[0] === FORWARD ? new DataView(message.buffer, message.byteOffset, message.length) : undefined;
+      watcher.onSent(message, forward?.getBigUint64(REQUEST_AT, true));
+      const numbered = forward && numberOf(forward);
       if (numbered !== undefined && sent.has(numbered)) coverage.count("forwarded write sent again");
       else if (numbered !== undefined) sent.add(numbered);
       links.send(to, message);
