@@ -1,5 +1,5 @@
-import { type GroupId, LEVEL_1, LEVEL_NEWEST, observeMarks, slot } from "sherd/core/base";
-import { type ClusterMap, coordinatorOf, NEW_MARKS, placementsOf } from "sherd/core/replication/cluster";
+import { LEVEL_NEWEST, observeMarks } from "sherd/core/base";
+import { type ClusterMap, NEW_MARKS } from "sherd/core/replication/cluster";
 import {
   checkAborts,
   checkCalm,
@@ -15,22 +15,17 @@ import type { EngineKind } from "./engine/index.ts";
 import { type FaultStep, Faults } from "./faults/index.ts";
 import { COPIES, Members } from "./members.ts";
 import type { Sabotage, SimHost } from "./node/index.ts";
-import { shardOf } from "./plan.ts";
 import { drawProfile, type Profile } from "./profile.ts";
-import { compareReplicas } from "./replica-states.ts";
+import { FINAL, Recovery } from "./recovery.ts";
 import { Resharding } from "./resharding.ts";
 import { RollingUpgrade } from "./upgrade.ts";
 import {
   ATOMIC_KEYS,
-  call,
   FUZZED_KEYS,
-  judge,
-  KeyspaceScanner,
   ModelledClients,
   makeClients,
   Recorder,
   STREAM_KEY,
-  StreamClient,
   slotOf,
   TransactionClients,
 } from "./workload/index.ts";
@@ -73,22 +68,14 @@ export interface RunResult {
 
 /** Fault injection stops after this virtual time, even if fewer than `steps` commands were sent. */
 const FAULTS_MS_MAX = 45_000;
-/**
- * The time in which the cluster must recover after the last fault. It covers an election, a snapshot transfer and the
- * timeouts of stuck requests.
- */
-const LIVENESS_MS = 30_000;
 /** How many of a key's operations a report shows before and after those that cannot be linearized. */
 const HISTORY_BEFORE = 40;
 const HISTORY_AFTER = 15;
 /** After the faults, the clients go on for this time, or until they have sent this share of the steps once more. */
 const SETTLE_MS = 3_000;
 const SETTLE_STEPS = 0.25;
-/** The recovery time if replicas must still be created or moved, which happens one at a time. */
-const MEMBERS_MS = 60_000;
 /** The number of spare hosts that may join the cluster. */
 const SPARES = 3;
-const POLL_MS = 50;
 /** The share of the steps that the workloads over several shards must get, unless the run has lasted this long. */
 const TRANSACTION_STEPS_MIN = 0.15;
 const TRANSACTIONS_WAIT_MS = 10_000;
@@ -97,8 +84,6 @@ const OTHER_KEYS: ReadonlySet<string> = new Set([...FUZZED_KEYS, ...ATOMIC_KEYS,
 
 /** The prefix of the coverage counters that count coverage probes. */
 export const MARK = "mark: ";
-/** The client name of the verification reads and writes that follow the last fault. */
-const FINAL = "final";
 const isFinal = ({ client }: Operation): boolean => client === FINAL;
 
 /** Runs one seed, from the bootstrap of an empty cluster to the last check. */
@@ -255,21 +240,20 @@ class Run {
     this.#transactions?.stop();
     world.run(settledMs);
     if (this.#faults.budget.budgetExceeded) return this.#checkHistories();
-    if (this.#members !== undefined) this.#restartMembers(this.#members);
-    this.#awaitService();
-    this.#awaitNewestLevel();
-    this.#awaitRebuilt();
+    const recovery = new Recovery(world, this.#cluster, () => this.#intactHosts);
+    if (this.#members !== undefined) recovery.restartMembers(this.#members);
+    recovery.awaitService();
+    recovery.awaitNewestLevel(this.#upgrade);
+    recovery.awaitRebuilt();
     this.#resharding?.finish(this.#intactHosts);
-    this.#readEverything();
+    recovery.readEverything();
     this.#modelled.finish(this.#intactHosts);
     this.#transactions?.finish(this.#intactHosts);
-    this.#awaitUnlocked();
-    this.#awaitEqualReplicas();
-    compareReplicas(this.#intactHosts, (what, isRead) =>
-      this.#until("replicas can be read", world.nowMs, what, isRead),
-    );
-    this.#surveyEverything();
-    this.#readStream();
+    recovery.awaitUnlocked();
+    recovery.awaitEqualReplicas();
+    recovery.compareReplicas();
+    recovery.surveyEverything();
+    recovery.readStream();
     this.#checkHistories();
     // Engine images are checked at a crash, so this also checks the nodes that have never crashed.
     for (const host of this.#hosts) host.process?.crash("power");
@@ -281,185 +265,6 @@ class Run {
     // The other clients could use up all steps before a new cluster has created its coordinator.
     const mayWait = this.#upgrade === undefined && this.#world.nowMs < TRANSACTIONS_WAIT_MS;
     return !mayWait || (this.#transactions?.completed ?? steps) >= steps * TRANSACTION_STEPS_MIN;
-  }
-
-  /** Cuts the power of all hosts, so that every node must recover the current membership from its own disk. */
-  #restartMembers(members: Members): void {
-    this.#awaitMembers(members);
-    this.#world.trace.event("the power fails everywhere");
-    for (const { process } of this.#hosts) process?.crash("power");
-    this.#awaitMembers(members);
-  }
-
-  #awaitMembers(members: Members): void {
-    const sinceMs = this.#world.nowMs;
-    this.#world.run(sinceMs + MEMBERS_MS, () => members.settled);
-    if (members.settled) return;
-    const invariant = "replicas converge to the planned placement";
-    throw new Violation(invariant, `not within ${MEMBERS_MS} ms. ${members.situation} ${this.#situation()}`);
-  }
-
-  /** Waits until every shard accepts a write through every healthy node. */
-  #awaitService(): void {
-    const since = this.#world.nowMs;
-    for (const host of this.#intactHosts) {
-      for (const { group } of this.#plan.shards) {
-        const key = this.#probeKey(group);
-        this.#until("the cluster recovers after the faults", since, `a write of shard ${group} at ${host.name}`, () =>
-          this.#ask(host, "set", key),
-        );
-      }
-    }
-    this.#until(
-      "every request gets a reply",
-      since,
-      "the requests in flight",
-      () => [...this.#recorder.open].length === 0,
-    );
-  }
-
-  /** Finishes the upgrade. Nodes with corrupt disks may never return, so the operator declares them dead. */
-  #awaitNewestLevel(): void {
-    const dead = this.#hosts.filter(({ mayHaveLostData }) => mayHaveLostData);
-    const operator = this.#upgrade ?? new RollingUpgrade(this.#world, this.#hosts, false);
-    this.#until("the newest format level becomes active everywhere", this.#world.nowMs, "finishing the upgrade", () => {
-      const levels = this.#intactHosts.flatMap(
-        ({ node }) => node?.status().groups.map(({ level }) => level) ?? [LEVEL_1],
-      );
-      const hasCoordinator = this.#intactHosts.every(({ node }) => {
-        const group = node && coordinatorOf(node.map);
-        return group !== undefined && node?.leaderOf(group) !== undefined;
-      });
-      if (hasCoordinator && levels.every((level) => level === LEVEL_NEWEST)) return true;
-      const away = dead.filter(({ node }) => node === undefined);
-      for (const host of this.#intactHosts) if (operator.ask(host, away)) break;
-      return false;
-    });
-  }
-
-  /** Waits until every running node, even one with a corrupt disk, has rebuilt its corrupt replicas from its peers. */
-  #awaitRebuilt(): void {
-    const groups = () => this.#hosts.flatMap(({ node }) => node?.status().groups ?? []);
-    const isSound = (): boolean => groups().every(({ damaged }) => damaged === undefined);
-    if (isSound()) return;
-    this.#world.coverage.count("corrupt replicas rebuilt");
-    this.#world.run(this.#world.nowMs + MEMBERS_MS, isSound);
-    if (isSound()) return;
-    const map = this.#intactHosts[0]?.node?.map;
-    const members = JSON.stringify([map?.membership, map && placementsOf(map)]);
-    const invariant = "corrupt replicas are rebuilt";
-    throw new Violation(invariant, `not within ${MEMBERS_MS} ms. ${members} ${this.#situation()}`);
-  }
-
-  #probeKey(group: GroupId): string {
-    for (let at = 0; ; at += 1) {
-      const key = `probe:${at}`;
-      if (shardOf(this.#plan, slot(slotOf(key))) === group) return key;
-    }
-  }
-
-  /** Reads every key. The reads join the histories, so the checkers notice a lost acknowledged write. */
-  #readEverything(): void {
-    const since = this.#world.nowMs;
-    this.#recorder.keys.forEach((key, at) => {
-      const host = this.#intactHosts[at % this.#intactHosts.length] as SimHost;
-      this.#until("the cluster recovers after the faults", since, `a read of ${key} at ${host.name}`, () =>
-        this.#askAll(host, key),
-      );
-    });
-  }
-
-  /** Runs SCAN and DBSIZE through every healthy node. */
-  #surveyEverything(): void {
-    const { surveys } = this.#recorder;
-    for (const host of this.#intactHosts) {
-      const first = surveys.length;
-      const scanner = new KeyspaceScanner(`${FINAL} ${host.name}`, this.#world, [host], this.#recorder, false);
-      scanner.start();
-      // A SCAN of many slots on a slow disk takes long, so the timeout applies to each call, not to the whole scan.
-      this.#until(
-        "the cluster recovers after the faults",
-        () => scanner.heardMs,
-        `SCAN and DBSIZE at ${host.name}`,
-        () => {
-          return new Set(surveys.slice(first).map(({ seen }) => typeof seen)).size === 2;
-        },
-      );
-      scanner.stop();
-    }
-  }
-
-  /** Reads all entries of the stream in order. */
-  #readStream(): void {
-    const { additions, reads } = this.#recorder.stream;
-    if (additions.length === 0) return;
-    const reader = new StreamClient(FINAL, "reads", this.#world, this.#intactHosts, this.#recorder);
-    reader.start();
-    this.#until("the cluster recovers after the faults", this.#world.nowMs, "the end of a stream", () => {
-      const last = reads.at(-1);
-      return last?.reader === FINAL && last.entries.length === 0;
-    });
-    reader.stop();
-  }
-
-  /** Reads every key that occurs in the history. Returns whether all reads succeeded. */
-  #askAll(host: SimHost, history: string): boolean {
-    const keys = new Set(this.#recorder.of(history).flatMap((operation) => operation.keys));
-    return [...keys].every((key) => this.#ask(host, "get", history, key));
-  }
-
-  /** Sends one request and waits for the reply. Returns whether the request succeeded. */
-  #ask(host: SimHost, kind: Operation["kind"], history: string, key: string = history): boolean {
-    const world = this.#world;
-    // The node is still starting and would never reply.
-    if (host.node === undefined) return false;
-    const operation = this.#recorder.begin(FINAL, history, { kind, keys: [key] });
-    host.process?.run(() => {
-      call(host, operation, false, (reply) => this.#recorder.end(operation, judge(operation, reply)));
-    });
-    world.run(world.nowMs + LIVENESS_MS, () => operation.outcome !== "open");
-    return operation.outcome === "done";
-  }
-
-  #until(invariant: string, since: number | (() => number), what: string, reached: () => boolean): void {
-    while (!reached()) {
-      this.#world.run(this.#world.nowMs + POLL_MS);
-      if (this.#world.nowMs - (typeof since === "number" ? since : since()) > LIVENESS_MS) {
-        throw new Violation(invariant, `${what}: not within ${LIVENESS_MS} ms. ${this.#situation()}`);
-      }
-    }
-  }
-
-  #situation(): string {
-    return this.#hosts
-      .map(({ name, node }) => {
-        const groups = node?.status().groups ?? [];
-        const lines = groups.map(
-          ({ group, role, term, applied, commit, lastIndex, stopped }) =>
-            `${group}: role ${role} term ${term} applied ${applied} commit ${commit} last ${lastIndex} ${stopped ?? ""}`,
-        );
-        return `${name} [${lines.join("; ")}]`;
-      })
-      .join(" ");
-  }
-
-  #awaitUnlocked(): void {
-    this.#until("no shard keeps locks", this.#world.nowMs, "the end of the last batch", () =>
-      this.#intactHosts.every(({ node }) => [...(node?.replicas() ?? [])].every((one) => !one.stateMachine.heldBatch)),
-    );
-  }
-
-  #awaitEqualReplicas(): void {
-    this.#until("replicas catch up", this.#world.nowMs, "equal applied indexes", () => {
-      const applied = new Map<GroupId, number>();
-      return this.#intactHosts.every(({ node }) =>
-        (node?.status().groups ?? []).every((group) => {
-          const other = applied.get(group.group) ?? group.applied;
-          applied.set(group.group, other);
-          return group.stopped === undefined && group.applied === other && group.commit === other;
-        }),
-      );
-    });
   }
 
   /** Returns the last operations of a history that began by the given moment. */
