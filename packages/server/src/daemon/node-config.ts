@@ -12,7 +12,7 @@ import type { DebugCommand } from "../core/service/admin/index.ts";
 import type { CertificateFacts } from "../platform/tls/index.ts";
 import type { TlsSettings } from "./tls.ts";
 
-export interface GrpcSettings {
+interface GrpcSettings {
   /** The deadline for calls that do not set one. */
   readonly deadlineMs?: number | undefined;
   /** The maximum number of calls that are processed at once. */

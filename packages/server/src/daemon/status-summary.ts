@@ -92,7 +92,7 @@ export interface ReplicaSummary {
 }
 
 /** A node of another release may report kinds of problems that this release does not know. */
-export interface NodeProblem extends Omit<Problem, "kind"> {
+interface NodeProblem extends Omit<Problem, "kind"> {
   readonly kind: string;
 }
 

@@ -82,7 +82,7 @@ export interface NumberSetting extends Row<number> {
   readonly min: number;
   readonly max: number;
 }
-export interface BooleanSetting extends Row<boolean> {
+interface BooleanSetting extends Row<boolean> {
   readonly type: "boolean";
 }
 /**
@@ -94,7 +94,7 @@ export interface TextSetting extends Row<string> {
   readonly choices?: readonly string[];
 }
 /** A list of addresses: comma-separated in a flag or variable, or a YAML list in a file. */
-export interface SocketsSetting extends Row<readonly string[]> {
+interface SocketsSetting extends Row<readonly string[]> {
   readonly type: "sockets";
   readonly itemsMax: number;
 }

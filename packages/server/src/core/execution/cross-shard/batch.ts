@@ -17,7 +17,7 @@ const BATCH_BYTES_TARGET: number = 4 * MIB;
 /** A pass pauses before its next request when it has run for this long, so that the node's other work goes on. */
 const SLICE_MS = 20;
 /** The size of the writes of one request. Each shard holds its part in memory between prepare and finish. */
-export const CROSS_SHARD_WRITE_BYTES_MAX: number = 256 * MIB;
+const CROSS_SHARD_WRITE_BYTES_MAX: number = 256 * MIB;
 /** Rows that a batch writes have versions from here on, which no shard reaches. WATCH thus sees every such write. */
 const FIRST_BATCH_VERSION: number = 2 ** 52;
 /** A request stops assuming that unknown keys are absent when that has misled this many of its runs. */

@@ -103,7 +103,7 @@ export interface AtomicReadCounts {
   conflicts: number;
 }
 
-export interface PeerState {
+interface PeerState {
   readonly node: NodeId;
   readonly name: string;
   /** True if the link is established in both directions. */

@@ -35,7 +35,7 @@ export interface MapEdit {
   readonly settings?: Partial<ClusterSettings>;
 }
 
-export interface NewShard {
+interface NewShard {
   /** The nodes of its first replicas, the preferred leader first. */
   readonly nodes: readonly NodeId[];
   readonly isCoordinator: boolean;

@@ -21,7 +21,7 @@ export const slotCountOf = (ranges: readonly SlotRange[]): number =>
   ranges.reduce((sum, { from, to }) => sum + to - from + 1, 0);
 
 /** Sums the weights of each shard's slots. */
-export function weightsByShard(owners: Owners, weights: ArrayLike<number>): Map<GroupId, number> {
+function weightsByShard(owners: Owners, weights: ArrayLike<number>): Map<GroupId, number> {
   const sums = new Map<GroupId, number>();
   for (const [slot, group] of owners.entries()) sums.set(group, (sums.get(group) ?? 0) + (weights[slot] as number));
   return sums;

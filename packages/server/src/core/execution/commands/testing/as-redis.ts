@@ -4,31 +4,13 @@ import { NOT_RESIDENT } from "../index.ts";
 import type { Command } from "./random-commands.ts";
 import { inRedisWords, type RedisOracle } from "./redis.ts";
 import { Rows, shown } from "./rows.ts";
-import { onWire, shownInOrder, type WireAsker, type WireReply } from "./wire.ts";
+import { onWire, shownInOrder, UNORDERED, type WireAsker, type WireReply } from "./wire.ts";
 
 export function ours(rows: Rows, [name, ...args]: Command): string {
   const reply = rows.run(name as string, ...args);
   if (reply === NOT_RESIDENT) throw new Error("all rows are in memory");
   return inRedisWords(shown(reply));
 }
-
-/** The commands whose reply order is unspecified, with the number of strings that make up one item. */
-const UNORDERED: Readonly<Record<string, number>> = {
-  hgetall: 2,
-  hkeys: 1,
-  hvals: 1,
-  hrandfield: 1,
-  hscan: 2,
-  spop: 1,
-  smembers: 1,
-  sinter: 1,
-  sunion: 1,
-  sdiff: 1,
-  srandmember: 1,
-  sscan: 1,
-  zrandmember: 1,
-  zscan: 2,
-};
 
 export function inAnyOrder([name]: Command, answer: string): string {
   const size = UNORDERED[name as string];

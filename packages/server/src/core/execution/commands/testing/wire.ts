@@ -95,7 +95,7 @@ export class WireAsker {
 }
 
 /** The commands whose reply order is unspecified, with the number of parts that make up one item. */
-const UNORDERED: Readonly<Record<string, number>> = {
+export const UNORDERED: Readonly<Record<string, number>> = {
   hgetall: 2,
   hkeys: 1,
   hvals: 1,
