@@ -1,4 +1,4 @@
-/** Whoever follows a link, or looks up the page that a message names, finds it. */
+/** Checks that links between pages, and pages that messages name, exist. */
 import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { dirname, extname, join, relative, resolve } from "node:path";
 import { fileURLToPath } from "node:url";

@@ -1,12 +1,12 @@
-// Which files a start loads: `program`, a few that the build makes of all (scripts/bundle.mjs), or the compiler's own in `dist`, when those
-// have changed since. So nobody who only compiles runs what he had before.
+// Decides which build `sherd` runs: the bundle in `program` (scripts/bundle.mjs), or the compiler's output in `dist` if
+// that has changed since the bundle was made. A developer who only compiles therefore never runs stale code.
 const { existsSync, readFileSync, statSync } = require("node:fs");
 const { join } = require("node:path");
 
 const at = (path) => join(__dirname, "..", path);
-/** What `program` was made of. */
+/** The file that records the result of `sources` at the time of bundling. */
 const RECORD = at("program/made-of.json");
-/** npm and the compiler write these with whatever they change. In an installed package, where nothing changes, there are none. */
+/** npm or the compiler rewrites one of these files with every change. An installed package has none of them. */
 const WRITTEN_LAST = [
   "dist/.tsbuildinfo",
   "dist/core/.tsbuildinfo",
@@ -15,7 +15,7 @@ const WRITTEN_LAST = [
   "../../node_modules/.package-lock.json",
 ].map(at);
 
-/** Tells apart what `program` can be made of. */
+/** Returns a fingerprint of the bundle's inputs, or undefined in an installed package. */
 function sources() {
   const times = WRITTEN_LAST.map((file) => statSync(file, { throwIfNoEntry: false })?.mtimeMs);
   return times.some((time) => time !== undefined) ? JSON.stringify(times) : undefined;

@@ -9,5 +9,5 @@ export const slotOfKey = (key: Uint8Array): Slot => toSlot(keySlot(key));
 export const slotFor = (slot: Slot, key: Uint8Array): Slot =>
   isInAnySlots(slot) ? inDatabase(databaseOf(slot), slotOfKey(key)) : slot;
 
-/** Returns true if the command may be split across shards. It is then atomic only within each shard. */
+/** Returns true if the command may be split across shards, such as MSET. A split write is not atomic. */
 export const isDivisible = ({ tips }: CommandSpec): boolean => tips?.includes(MULTI_SHARD) === true;

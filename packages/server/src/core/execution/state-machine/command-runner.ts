@@ -48,7 +48,7 @@ export class CommandRunner {
     if (args.length > MANY_ARGUMENTS) context.meter.add(args.length * ARGUMENT_WORK_BYTES);
     const reply =
       spec.commandsIn === undefined ? spec.run(context, slot, args) : this.transactions.run(spec.run, slot, args);
-    if (this.transactions.isWithin) return reply;
+    if (this.transactions.isSuspended) return reply;
     this.workBytes += context.limits.workBytesMax - context.workLeft;
     if (reply === NOT_RESIDENT) return context.outcomeOfAbort();
     if (scripts.ran) this.#commitScripts(spec, reply);

@@ -86,7 +86,7 @@ export interface JobReplica {
   readonly accepts: boolean;
   /** The replica is logging a large write in parts. */
   readonly isStaging: boolean;
-  /** From format level 3 on a write may be large (see `isLargeRequest`). Later writes can overtake such a write. */
+  /** Proposes an operation. If it is large (see `isLargeRequest`), later writes can overtake it. */
   submitWrite(request: InternalRequest, args: readonly Uint8Array[]): void;
 }
 

@@ -59,7 +59,7 @@ export const ShardOpcode = {
   importRows: 0xff36,
   /** The same for rows that need more disk space. */
   importRowsGrowing: 0xff37,
-  /** Makes an empty shard refuse imports so that it can be removed, or ends that. */
+  /** Makes an empty shard refuse imports so that it can be removed, or lets it accept them again. */
   seal: 0xff39,
 } as const;
 
@@ -95,7 +95,7 @@ const OtherOpcode = {
 
 export const Opcode: typeof ShardOpcode & typeof OtherOpcode = { ...ShardOpcode, ...OtherOpcode };
 
-/** Whether the opcode is one of the reads in `key-reads.ts`. */
+/** Whether the opcode is one of the reads in `key-reads.ts`. They have consecutive opcodes. */
 export const isKeyRead = (opcode: number): boolean => opcode >= Opcode.keyPage && opcode <= Opcode.slotStats;
 
 export const isClientCommand = (opcode: number): boolean => opcode < FIRST_INTERNAL_OPCODE;
@@ -107,5 +107,8 @@ export const isClientCommand = (opcode: number): boolean => opcode < FIRST_INTER
 export const isFromCoordinator = (opcode: number): boolean =>
   (opcode >= Opcode.lock && opcode <= Opcode.importRowsGrowing) || opcode === Opcode.exportRows;
 
-/** Whether the opcode is a read that lists or counts the keys of slots. A shard refuses it if it does not own the first. */
+/**
+ * Whether the opcode is a read that lists or counts the keys of a range of slots. A shard refuses such a read if it
+ * does not own the first slot.
+ */
 export const isSlotRead = (opcode: number): boolean => opcode >= Opcode.keyPage && opcode <= Opcode.slotKeys;

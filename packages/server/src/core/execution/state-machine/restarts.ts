@@ -6,10 +6,10 @@ import type { RowContext } from "./row-context.ts";
 const KIB = 1024;
 
 /**
- * A command waits for rows in place once its aborted runs have done this much work. A command on one element never
- * gets there, so the fetches of many such commands still share engine reads and block nobody.
+ * A command switches to blocking reads once its aborted runs have done this much work. A command on one element never
+ * does, so the fetches of many such commands still share engine reads and do not block the event loop.
  */
-export const WAIT_FROM_WORK_BYTES: number = 256 * KIB;
+const WAIT_FROM_WORK_BYTES: number = 256 * KIB;
 /** The work of a restart itself, which is mainly an iteration of the event loop. */
 const RESTART_WORK_BYTES = 16 * KIB;
 const SLICE_MS_MIN = 1;

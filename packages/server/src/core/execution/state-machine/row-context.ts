@@ -47,8 +47,8 @@ import type { SlicedContext, SlicedTransaction } from "./sliced-transaction.ts";
 import { type LockCheck } from "./two-phase/held-batch.ts";
 
 /**
- * How many rows of unknown size a command fetches with their values at once. Of further rows it fetches the heads
- * first, because their values together could exceed the command's limit, and only the heads tell their lengths.
+ * How many rows of unknown size a command fetches at once with their values. For further rows it first fetches only the
+ * metadata, which has the length, because the values together could exceed the command's limit.
  */
 const COMMAND_WHOLE_ROWS: number = COMMAND_VALUES_BYTES_MAX / VALUE_BYTES_MAX;
 
@@ -67,7 +67,10 @@ export class RowContext extends CommandBudget implements CommandContext, PageBud
   nowMs = 0;
   version = 0;
   level: Level = LEVEL_1;
-  /** The command has met a row that has expired by `nowMs` but not by log time. */
+  /**
+   * The read has met a row that has expired by the leader's clock but not by log time. Its reply must wait until log
+   * time has caught up.
+   */
   undecided = false;
   /** The command's look-ups that found a key, and those that did not. */
   found = 0;
@@ -76,7 +79,7 @@ export class RowContext extends CommandBudget implements CommandContext, PageBud
   expiredRemoved = 0;
   /** The rows that the command needs and that are not in memory. */
   missing: RowNeed[] = [];
-  /** The key lists that the command has asked for and that have been read since, by the store's database number. */
+  /** The lists of all keys that were read for the command, by the number that the store uses for the database. */
   readonly keyLists: Map<number, readonly FoundKey[]> = new Map();
   /** The command needs all keys of the database with this store number, and they have not been read yet. */
   keysNeeded: number | undefined;
@@ -209,7 +212,7 @@ export class RowContext extends CommandBudget implements CommandContext, PageBud
     return this.shardLevel >= LEVEL_3;
   }
 
-  /** The command ends in the same way as at a limit. */
+  /** Ends the command without effect. As after an exceeded limit, every further look-up fails. */
   #fail(reply: Reply): void {
     this.#failure ??= reply;
     this.valuesLeft = -1;
@@ -327,9 +330,11 @@ export class RowContext extends CommandBudget implements CommandContext, PageBud
     // A row without an expiry time has neither pages nor fields with a TTL, so its value need not be read.
     const beforeMs =
       oldExpiresAtMs > 0 ? this.#releaseOldValue(slot, key, id === 0 ? undefined : row.payload, before) : 0;
-    // The copy of a value that has no pages at present has an id, too. Level 2 gives that id out again.
+    // A copied collection has an id even while it has no pages. Level 2 wrongly allocates that id a second time.
     if (id !== 0 && this.level >= LEVEL_3) this.pages.consumeId(id);
     if (beforeMs !== nextExpiryMs) this.#setFieldExpiry(slot, key, beforeMs, nextExpiryMs);
+    // The key index flags only keys with a TTL. NEVER_MS sets that flag, so that a later SET or DEL reads this row
+    // first and frees its pages.
     const needsReadBeforeReplace = row.expiresAtMs === 0 && (id !== 0 || nextExpiryMs !== 0);
     this.#keyspace.put(slot, key, needsReadBeforeReplace ? withExpiry(row, NEVER_MS) : row);
     this.history?.stored(slot, key);
@@ -382,7 +387,7 @@ export class RowContext extends CommandBudget implements CommandContext, PageBud
     return this.level < LEVEL_3 ? idOf(payload) : exclusiveIdOf(payload);
   }
 
-  /** Level 2 takes values with the same id for one value, even in different slots. */
+  /** Returns a name that identifies a value. At level 2 only the id counts, even for values in different slots. */
   #nameOf(slot: Slot, id: number): string {
     return `${this.level < LEVEL_3 ? 0 : slot} ${id}`;
   }

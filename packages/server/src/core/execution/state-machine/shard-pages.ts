@@ -228,7 +228,7 @@ export class ShardPages implements CollectionPages {
 
   peekPage(slot: Slot, valueId: number, page: number, bytes: number): Uint8Array | undefined {
     const budget = this.#budget;
-    // A run that has missed nothing decides the command's result, so it must not be affected.
+    // A run that has missed no row produces the command's result, so peeking must not affect it.
     if (budget.missing.length === 0) return undefined;
     if (budget.missing.length >= COMMAND_ROWS_MAX || bytes > budget.valuesLeft) return undefined;
     const found = this.#find(slot, this.#pageName(valueId, page), false);
@@ -261,7 +261,7 @@ export class ShardPages implements CollectionPages {
     return claim !== undefined && claim !== null && bytesEqual(claim.subarray(1), key);
   }
 
-  /** Level 2 takes values with the same id for one value, even in different slots. */
+  /** At level 2, only the id identifies a value, even in different slots. */
   #cacheSlot(slot: Slot): number {
     return this.#budget.level >= LEVEL_3 ? slot : 0;
   }

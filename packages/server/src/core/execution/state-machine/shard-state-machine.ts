@@ -141,7 +141,7 @@ export class ShardStateMachine implements StateMachine {
     counts.load(keyspace.systemNames(""), row);
     databases.load(row(Databases.row));
     texts.load(keyspace.systemNames(ScriptTexts.rowPrefix), row);
-    // After a move, the shard knows only whether a slot is its own.
+    // After a move, the shard knows only whether a slot is its own. META_GROUP then stands for any other shard.
     const shardOf = (slot: Slot) =>
       ownership.hasMoved ? (ownership.excludes(slot) ? META_GROUP : keyspace.group) : firstOwnerOf(slot);
     const scripts = new ShardScripts(dependencies && { ...dependencies, shardOf }, texts);
@@ -267,12 +267,12 @@ export class ShardStateMachine implements StateMachine {
     const decoder = this.#decoder;
     const runner = this.#runner;
     const { staging } = this.#features;
-    for (let warmed = 0; this.#hasNextCommand; warmed -= 1) {
-      if (warmed <= 0) warmed = prefetcher.warmCpuCacheForEntry(decoder);
+    for (let prefetched = 0; this.#hasNextCommand; prefetched -= 1) {
+      if (prefetched <= 0) prefetched = prefetcher.warmCpuCacheForEntry(decoder);
       if (decoder.command.opcode === Opcode.runStaged) staging.resolve(decoder.command);
       const reply = this.#attempt(decoder.command, entry);
       if (reply === NOT_RESIDENT) {
-        if (runner.transactions.isWithin) return NO_ROWS;
+        if (runner.transactions.isSuspended) return NO_ROWS;
         this.keysNeeded = context.keysNeeded;
         return prefetcher.addFollowing(decoder, context.missing);
       }
@@ -289,12 +289,12 @@ export class ShardStateMachine implements StateMachine {
     return undefined;
   }
 
-  /** Runs a command, which may wait for rows in place if earlier runs of it were aborted. */
+  /** Runs a command. If it was aborted for missing rows before, this run may read them with blocking reads. */
   #attempt(command: CommandView, entry: Entry): Reply | typeof NOT_RESIDENT {
     const reply =
       this.#restarts === undefined ? this.#runGuarded(command, entry) : this.#rerun(command, entry, this.#restarts);
     if (reply !== NOT_RESIDENT) this.#restarts = undefined;
-    else if (!this.#runner.transactions.isWithin) {
+    else if (!this.#runner.transactions.isSuspended) {
       this.#restarts ??= this.#state.newRestarts();
       this.#restarts.aborted(this.#state.context);
     }
@@ -303,7 +303,7 @@ export class ShardStateMachine implements StateMachine {
 
   #rerun(command: CommandView, entry: Entry, restarts: Restarts): Reply | typeof NOT_RESIDENT {
     const { keyspace, context } = this.#state;
-    if (!this.#runner.transactions.isWithin) restarts.beginRun();
+    if (!this.#runner.transactions.isSuspended) restarts.beginRun();
     keyspace.waitForRows?.(restarts.waitIn(context));
     try {
       return this.#runGuarded(command, entry);

@@ -146,7 +146,7 @@ export class TransactionSlicer {
   }
 
   /** The last transaction is suspended. It continues when it is run again. */
-  get isWithin(): boolean {
+  get isSuspended(): boolean {
     return this.#slices !== undefined;
   }
 

@@ -16,7 +16,7 @@ export interface BusyLimits {
   readonly clockCheckBytes: number;
 }
 
-export const BUSY_LIMITS: BusyLimits = { noticeMs: 100, clockCheckBytes: 1024 * 1024 };
+const BUSY_LIMITS: BusyLimits = { noticeMs: 100, clockCheckBytes: 1024 * 1024 };
 
 /** Work that is about to begin is assumed to proceed at this speed. */
 const WORK_BYTES_PER_MS = 500_000;
@@ -37,7 +37,7 @@ export interface BusyNodesDependencies {
 /**
  * Keeps a long command from looking like a failure. The Raft core cannot run in the middle of a command, so the node
  * sends busy notices instead. A receiver substitutes the sender's heartbeats and heartbeat responses until the sender
- * says that it is back, or its link goes down. So nobody starts an election, and no leader steps down for lack of a
+ * says that it is back, or its link goes down. So no node starts an election, and no leader steps down for lack of a
  * quorum. The substitutes commit nothing and confirm no read, so a wrong notice can only delay a failover.
  */
 export class BusyNodes {

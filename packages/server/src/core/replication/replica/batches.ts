@@ -157,7 +157,7 @@ export class BatchBuilder {
     return this.#sealedBytes + this.#encoder.bytes + this.#growth;
   }
 
-  /** The sum of `Batch.bytes` over all writes so far, whatever became of them. */
+  /** The sum of `Batch.bytes` over all writes so far, including those that were never applied. */
   get cumulativeBytes(): number {
     return this.#cumulativeBytes + this.#encoder.bytes + this.#growth;
   }

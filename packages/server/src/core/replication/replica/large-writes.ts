@@ -17,7 +17,7 @@ import {
 import { Batch, rejectUnproposed } from "./batches.ts";
 import type { Rerouted } from "./types.ts";
 
-/** The parts that may be proposed and not applied. An ordinary write waits for at most these. */
+/** The maximum number of parts that are proposed but not applied. An ordinary write waits behind at most these. */
 const PARTS_IN_FLIGHT_MAX = 4;
 /** The limit for the size of the large writes that wait in one replica. The senders' input limits keep it far lower. */
 const WAITING_BYTES_MAX: number = 3 * ASSEMBLED_BYTES_MAX;

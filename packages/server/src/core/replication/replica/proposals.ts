@@ -33,9 +33,8 @@ export class Proposals {
   readonly #large: LargeWrites;
   readonly #largeLimits: LargeRequestLimits;
   /**
-   * The batch that the Raft core has neither accepted nor dropped yet, and the id by which the core will
-   * report on it. There is only one at a time: given two, the core might drop the first because it is full and accept
-   * the second, which would overtake it.
+   * The batch that the Raft core has neither accepted nor dropped yet, with its proposal id. There is only one at a
+   * time. With two, a full core might drop the first and accept the second, which would reorder the writes.
    */
   #proposing: { readonly proposalId: number; readonly batch: Batch } | undefined;
   /** The batches that are in the log and not applied yet, in index order. */

@@ -166,7 +166,7 @@ export class Replica implements ReplicaView, StateEvents {
     return isOutOfTime;
   }
 
-  /** `graceMs` extends the timeouts of requests, because a node was busy with a long command. */
+  /** `graceMs` is added to the timeouts of requests while some node is busy with a long command. */
   tick(nowMs: number, graceMs = 0): void {
     if (this.stopped !== undefined) return;
     this.requests.resume();

@@ -165,7 +165,9 @@ export class SnapshotTransfers {
   install(index: Index, done: () => void): void {
     const receiver = this.#receiver;
     if (receiver === undefined) {
-      this.#node.env.fatal(new Error(`group ${this.#replica.group}: a snapshot at ${index} nobody staged`));
+      this.#node.env.fatal(
+        new Error(`group ${this.#replica.group}: the rows of the snapshot at ${index} were not staged`),
+      );
     }
     receiver.install(index, (stage) => {
       this.#replica.replaceKeyspace(stage.keyspace);

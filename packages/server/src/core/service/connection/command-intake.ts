@@ -332,7 +332,7 @@ export class CommandIntake {
     if (spec.family === "transactions") return this.#transact(spec, args, origin);
     if (spec.family === "sessions") return this.#changeSession(spec, args);
     if (!this.#replies.empty || this.#shared.pause.holdsCommand(spec)) return this.#hold({ spec, args, origin });
-    // Admission control is asked only for expensive work in the handler. A command with an opcode works on the shards.
+    // Only expensive local work needs admission. The work of a command with an opcode is admitted by its shards.
     if (spec.opcode > 0 || !isExpensive(spec, this.#shared.pubsub)) return this.#runLocal(spec, args);
     return this.#runWhenAdmitted({ spec, args, origin }, () => this.#runLocal(spec, args));
   }
@@ -350,8 +350,9 @@ export class CommandIntake {
     const run = shardSessionCommand(spec, args);
     if ("kind" in run) return this.#reject(spec, args, run);
     const { map, id } = this.#node;
-    // A client keeps one session for each range of slots. If a range has been split between shards with the same leader,
-    // only this redirection makes it read the map again. It would otherwise open a new session for every other write.
+    // A client keeps one session per range of slots, and reads the map again only after MOVED. If a range is split
+    // between two shards that this node leads, no write gets MOVED, and the client would reopen its session whenever it
+    // alternates between them. So SHERD.OPEN is redirected once, to this node itself.
     if (spec === openSession && this.#client.redirect && map.layout !== undefined && map.version !== this.#mapVersion) {
       this.#mapVersion = map.version;
       return this.#reject(spec, args, movedReply(slot, map.nodes.get(id)?.addresses));

@@ -20,9 +20,9 @@ export class RequestSender {
   readonly #dispatcher: Dispatcher;
   readonly #order: ShardOrder;
   readonly #refused: RefusedRequests;
-  /** The chain of the next write. A new one is drawn for the first write, and for the first after a refusal. */
+  /** The chain id of the next write (see `ChainFeature`). The first write after a refusal starts a new chain. */
   #chain: number = NO_CHAIN;
-  /** The value of `NodeApi.ownerChanges` by which the requests in flight were routed. */
+  /** The value of `NodeApi.ownerChanges` when the requests in flight were routed. It changes when slots move. */
   #ownerChanges: number;
 
   constructor(client: Client & ScheduledWork, shared: SharedState) {
@@ -48,14 +48,15 @@ export class RequestSender {
     const isOrdered = client.orderedPipelines ?? clusterSettingsOf(this.#node.map).orderedPipelines;
     if (this.#shared.pause.holds(request.write) || !this.#order.mayStart(request, isOrdered)) return false;
     if (request.write && !this.#dispatcher.admitWrite(request, client)) return false;
-    // A client that numbers its writes sends those of many callers on one connection, and keeps their order itself.
+    // A script that may need the coordinator runs alone, so that no later command overtakes it. A client with its own
+    // session is exempt, because it keeps the order of its writes itself.
     if (request.script !== NO_SCRIPT && request.origin === undefined) {
       request.isExclusive = this.#dispatcher.mayLeaveShard(request.script);
     }
-    // This request may have been routed before the move, so that its keys are now in several shards.
+    // If slots have just moved, the keys of this request may now be in several shards, so it also runs alone.
     request.isExclusive ||= ownerChanges !== this.#ownerChanges;
     this.#ownerChanges = ownerChanges;
-    // The coordinator could not take over an operation without a handler, such as opening a session.
+    // A chained write may be sent to the coordinator, which cannot run log operations such as opening a session.
     if (request.write && request.group !== COORDINATOR && request.spec.run !== undefined) {
       if (this.#chain === NO_CHAIN) this.#chain = this.#dispatcher.nextChain();
       request.chain = this.#chain;
@@ -71,7 +72,10 @@ export class RequestSender {
     return true;
   }
 
-  /** A request for a slot's new owner must not overtake one that the former owner has yet to refuse. */
+  /**
+   * Routes the request again after slots have moved. Returns false while other requests are in flight, because the
+   * former owner may still refuse one, and this request must not overtake it.
+   */
   #followMove(request: InFlightRequest): boolean {
     if (!this.#order.isIdle) return false;
     if (request.group !== COORDINATOR) request.group = this.#node.shardOf(request.slot) ?? request.group;

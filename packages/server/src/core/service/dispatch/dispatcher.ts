@@ -46,7 +46,7 @@ export class Coordinated {
 /** Puts all slots into one shard, as they are for the coordinator. */
 const ONE_SHARD: ShardOf = () => groupId(1);
 
-/** A request of a caller that keeps no order among its requests. */
+/** A request that need not be ordered with other requests, such as a gRPC call. */
 export interface RoutedRequest extends Request {
   /** The route is `Coordinated`. */
   readonly isCoordinated?: boolean;
@@ -109,7 +109,7 @@ export class Dispatcher {
     const slot = this.#slotOf(spec, args, database, this.shardLookupFor(client));
     if (typeof slot === "number") return mayBlock && spec.blocks?.(args) !== undefined ? USE_HANDLER : slot;
     if (client.redirect || !isCrossSlotError(slot)) return slot;
-    // The handler of a read is atomic too if the client wants that, and it is faster than the coordinator.
+    // MGET and similar reads always go to their handler, which can be atomic and is faster than the coordinator.
     if (isDivisible(spec) && !(isWrite(spec) && isAtomicFor(client, this.#node))) return USE_HANDLER;
     const route = this.#coordinated(spec, args, database, client, slot);
     return route instanceof Coordinated && mayBlock && spec.blocks?.(args) !== undefined ? USE_HANDLER : route;
@@ -149,13 +149,13 @@ export class Dispatcher {
     return typeof slot === "number" && database !== 0 ? inDatabase(database, slot) : slot;
   }
 
-  /** Whether a script that is sent to one shard has to be expected to use the keys of others. */
+  /** Whether a script may use keys outside the shard that it is sent to, judging by its recent runs. */
   mayLeaveShard(script: number): boolean {
     const { map } = this.#node;
     return map.shards.length > 1 && coordinatorOf(map) !== undefined && !this.scripts.isLocal(script);
   }
 
-  /** Returns the shards that the coordinator may use for a request, without its own. */
+  /** Returns the shards whose keys the coordinator may access for a request. */
   shardsUsedBy({ spec, args }: Request): Iterable<GroupId> {
     for (const command of spec.commandsIn?.(args) ?? [{ spec }]) {
       if (mayUseAnyKey(command.spec)) return this.#node.map.shards.map(({ group }) => group);
@@ -164,8 +164,8 @@ export class Dispatcher {
   }
 
   /**
-   * Returns a new value for `Request.chain`. A node counts up from a random start, so it rarely meets a chain that
-   * another node has broken. If it does, a write merely takes the detour through the coordinator.
+   * Returns a new value for `Request.chain`. Each node counts up from a random start, so two nodes rarely use the same
+   * id. If they do, the worst result is that a write goes to the coordinator needlessly.
    */
   nextChain(): number {
     if (this.#lastChain === NO_CHAIN) this.#lastChain = u32At(this.#randomBytes(4), 0);

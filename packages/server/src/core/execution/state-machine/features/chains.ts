@@ -7,7 +7,7 @@ import type { CommandGuard, ShardFeature, ShardState, SystemRowWriter } from "..
  * The number of broken chains that a shard remembers. It decides how entries are applied, so it must be the same on all
  * replicas for ever. A chain matters only until its writes in flight have been applied, and a node has at most 8,192.
  */
-export const BROKEN_CHAINS_MAX = 16_384;
+const BROKEN_CHAINS_MAX = 16_384;
 
 /** The system row with the broken chains: a u32 for each, oldest first. */
 const ROW = "chains";

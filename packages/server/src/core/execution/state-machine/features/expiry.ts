@@ -12,7 +12,7 @@ import { ActiveExpiry, type ExpiryState } from "./active-expiry.ts";
 /**
  * Expiry of keys and hash fields. Commands decide by log time whether something has expired, so these operations only
  * reclaim space. Their slots carry the store's number of the database, as the expiry index does. They refuse
- * locked keys, which a later sweep finds again. They pass by the rows of slots that the shard does not own.
+ * locked keys, which a later sweep finds again. They skip the rows of slots that the shard does not own.
  */
 export function expiryFeature(state: ShardState): ShardFeature<"time" | "expireKey" | "expireFields"> {
   const { keyspace, applied, counts, context, limits } = state;

@@ -23,7 +23,7 @@ export class RefusedRequests {
   readonly #replies: ReplyQueue;
   readonly #order: ShardOrder;
   #isClosed = false;
-  /** What was the first entry of the reply queue when the client disconnected. */
+  /** The first entry of the reply queue at the time when the client disconnected. */
   #abandoned: ReplyEntry | undefined;
 
   constructor(replies: ReplyQueue, order: ShardOrder) {
@@ -94,7 +94,7 @@ const isRunning = ({ reply, isRefused, droppedBytes }: InFlightRequest): boolean
  * Returns the refused writes that can no longer run in order, because a later write to their shard may have taken
  * effect. A shard can forget a broken chain, and the outcome of a write can be unknown.
  *
- * A client that numbers its writes gets no promise of order, so these are never failed.
+ * Writes in a client's own session have no guaranteed order, so they never fail for this reason.
  */
 function overtakenAmong(requests: readonly InFlightRequest[]): Set<InFlightRequest> {
   const overtaken = new Set<InFlightRequest>();

@@ -8,8 +8,8 @@ import { ReadWindow } from "./read-window.ts";
  * Several reads or several writes may be in flight together, but never reads and writes.
  *
  * The coordinator counts as one more shard, but its requests may use any key. A request to it therefore waits for all
- * shards, and all shards wait for it. All other shards also wait for an exclusive request, which is a script that is
- * likely enough to be refused and sent there.
+ * shards, and all shards wait for it. An *exclusive* request is one that its shard may refuse, such as a script that
+ * may use undeclared keys. Requests to other shards wait for it too, because it may end up at the coordinator.
  */
 export class ShardOrder {
   /** The numbers of requests in flight, indexed by shard. */
