@@ -302,6 +302,8 @@ export interface KeyHistory {
    * return the same place until the key is created, or its record is evicted.
    */
   absentSince(slot: Slot, key: Uint8Array): number;
+  /** How often the slot has changed its owner. Places are comparable only while this stays the same. */
+  movesOf(slot: Slot): number;
   /** Keeps the command's look-ups so far out of the keyspace hits and misses. */
   forgetLookups(): void;
 }

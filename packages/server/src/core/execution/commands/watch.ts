@@ -36,15 +36,16 @@ function nextFieldExpiry(context: CommandContext, slot: Slot, key: Uint8Array): 
 }
 
 /**
- * Runs WATCH on the shard. The reply has the version of each key. From level 3 on, two more items follow if one of them
- * is needed: the earliest time at which a field of the keys expires, or 0, and a place since which the absent keys have
- * been absent, or 0 if that is unknown.
+ * Runs WATCH on the shard. The reply has the version of each key. From level 3 on, more items follow as far as they
+ * are needed: the earliest time at which a field of the keys expires, or 0; a place since which the absent keys have
+ * been absent, or 0 if that is unknown; and the total number of moves of their slots.
  */
 export function watch(context: CommandContext, slot: Slot, keys: readonly Uint8Array[]): Reply | typeof NOT_RESIDENT {
   const items: Reply[] = [];
   let isComplete = true;
   let untilMs = Number.POSITIVE_INFINITY;
   let absentSince: number | undefined;
+  let moves = 0;
   // The coordinator has no history, so it reports that it does not know.
   const reportsAbsence = context.history !== undefined || context.databases !== undefined;
   for (const key of keys) {
@@ -52,8 +53,10 @@ export function watch(context: CommandContext, slot: Slot, keys: readonly Uint8A
     if (row === undefined) isComplete = false;
     else items.push(integer(versionOf(context, slotFor(slot, key), row)));
     if (context.level < LEVEL_3) continue;
-    if (row === null && reportsAbsence)
+    if (row === null && reportsAbsence) {
       absentSince = Math.max(absentSince ?? 0, context.history?.absentSince(slotFor(slot, key), key) ?? 0);
+      moves += context.history?.movesOf(slotFor(slot, key)) ?? 0;
+    }
     if (row?.kind !== RowKind.hash) continue;
     const expiryMs = nextFieldExpiry(context, slot, key);
     if (expiryMs === undefined) isComplete = false;
@@ -61,6 +64,7 @@ export function watch(context: CommandContext, slot: Slot, keys: readonly Uint8A
   }
   if (absentSince !== undefined) items.push(integer(Number.isFinite(untilMs) ? untilMs : 0), integer(absentSince));
   else if (Number.isFinite(untilMs)) items.push(integer(untilMs));
+  if (moves > 0) items.push(integer(moves));
   return isComplete ? { type: "array", items } : NOT_RESIDENT;
 }
 

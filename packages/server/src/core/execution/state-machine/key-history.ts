@@ -3,6 +3,7 @@ import type { Keyspace } from "../../storage/store/index.ts";
 import type { KeyHistory } from "../commands/index.ts";
 import type { AppliedState } from "./applied.ts";
 import type { Databases } from "./databases.ts";
+import type { SlotOwnership } from "./moves/ownership.ts";
 
 /** With this many buckets, a deletion rarely shares one with a key that is being read. They take 128 KiB. */
 const BUCKETS = 16_384;
@@ -33,6 +34,7 @@ export class ShardKeyHistory implements KeyHistory {
   readonly #applied: AppliedState;
   readonly #databases: Databases;
   readonly #counts: LookupCounts;
+  readonly #ownership: Pick<SlotOwnership, "historyOf"> | undefined;
   #deletions: Float64Array | undefined;
   /** Any key may have been deleted at this place: by a flush, or because the table did not exist yet. */
   #anyDeletedAt = 0;
@@ -42,7 +44,14 @@ export class ShardKeyHistory implements KeyHistory {
   #absent: Map<number, number> = new Map();
   #olderAbsent: Map<number, number> = new Map();
 
-  constructor(keyspace: Pick<Keyspace, "head">, applied: AppliedState, databases: Databases, counts: LookupCounts) {
+  constructor(
+    keyspace: Pick<Keyspace, "head">,
+    applied: AppliedState,
+    databases: Databases,
+    counts: LookupCounts,
+    ownership?: Pick<SlotOwnership, "historyOf">,
+  ) {
+    this.#ownership = ownership;
     this.#keyspace = keyspace;
     this.#applied = applied;
     this.#databases = databases;
@@ -73,6 +82,10 @@ export class ShardKeyHistory implements KeyHistory {
       this.#absent.set(hash, since);
     }
     return Math.max(since, this.#databases.lastSwapOf(databaseOf(slot)) + 1);
+  }
+
+  movesOf(slot: Slot): number {
+    return (this.#ownership?.historyOf(slot)?.epoch ?? 1) - 1;
   }
 
   /** Call this when a row is stored. */

@@ -20,7 +20,8 @@ export class ShardReader implements StateReader {
 
   constructor(state: CommandState) {
     this.#state = state;
-    state.context.history = new ShardKeyHistory(state.keyspace, state.applied, state.databases, state.context);
+    const { keyspace, applied, databases, context, ownership } = state;
+    context.history = new ShardKeyHistory(keyspace, applied, databases, context, ownership);
   }
 
   get missing(): readonly RowNeed[] {

@@ -44,6 +44,8 @@ const numbersOf = (items: readonly Reply[]): number[] =>
 class WatchedKeys {
   readonly keys: readonly Uint8Array[];
   readonly slot: Slot;
+  /** The client reads from a local replica. The versions must come from there too, or they could be newer than its reads. */
+  readonly stale: boolean;
   /** The memory that the keys have reserved from the shared input budget. */
   readonly bytes: number;
   /** The keys with their versions. Undefined until the shard has replied. */
@@ -52,9 +54,12 @@ class WatchedKeys {
   untilMs: number = Number.POSITIVE_INFINITY;
   /** Since when the shard has known the absent keys to be absent. Undefined if EXEC has nothing to confirm. */
   absentSince: number | undefined;
+  /** How often the slots of the absent keys have moved. Each shard counts `absentSince` in its own log. */
+  #moves: number | undefined;
 
   /** Copies the keys, which are views of the connection's input. */
-  constructor(keys: readonly Uint8Array[], slot: Slot) {
+  constructor(keys: readonly Uint8Array[], slot: Slot, stale: boolean) {
+    this.stale = stale;
     this.keys = keys.map((key) => key.slice());
     this.slot = slot;
     this.bytes = bytesOf(keys);
@@ -66,14 +71,17 @@ class WatchedKeys {
     const database = databaseOf(this.slot);
     this.watched = this.keys.map((key, at) => ({ key, version: numbers[at] as number, database }));
     this.untilMs = numbers[this.keys.length] || Number.POSITIVE_INFINITY;
-    this.absentSince = numbers[this.keys.length + 1];
+    [this.absentSince, this.#moves] = numbers.slice(this.keys.length + 1);
   }
 
   /** Takes the reply to a second read. Unless the absent keys have stayed absent, the transaction will be aborted. */
   confirm(reply: Reply): void {
-    const since = reply.type === "array" ? numbersOf(reply.items)[this.keys.length + 1] : undefined;
+    const numbers = reply.type === "array" ? numbersOf(reply.items) : [];
+    const [since, moves] = numbers.slice(this.keys.length + 1);
+    // The place says nothing about a key that exists now, and that may be deleted again before EXEC.
+    const isCreated = this.watched?.some(({ version }, at) => version === 0 && numbers[at] !== 0);
     // The shard aborts it and not this node, because a retry with SHERD.ONCE must still find its cached reply.
-    if (since === 0 || since !== this.absentSince) {
+    if (isCreated || since === 0 || since !== this.absentSince || moves !== this.#moves) {
       this.watched = this.watched?.map((watched) => ({ ...watched, version: watched.version || VERSION_OF_NO_ROW }));
     }
     this.absentSince = undefined;
@@ -83,15 +91,8 @@ class WatchedKeys {
 const bytesOf = (keys: readonly Uint8Array[]): number =>
   keys.reduce((sum, key) => sum + key.length + TRANSACTION_ARGUMENT_OVERHEAD_BYTES, 0);
 
-function readVersions(node: NodeApi, { slot, keys }: WatchedKeys, complete: (reply: Reply) => void): void {
-  sendToShard(
-    { redirect: false, stale: false, database: databaseOf(slot) },
-    node,
-    transactions.watch,
-    slot,
-    keys,
-    complete,
-  );
+function readVersions(node: NodeApi, { slot, keys, stale }: WatchedKeys, complete: (reply: Reply) => void): void {
+  sendToShard({ redirect: false, stale, database: databaseOf(slot) }, node, transactions.watch, slot, keys, complete);
 }
 
 /** A WATCH in flight to one shard. The shard replies with the keys' versions, and the client gets OK. */
@@ -147,17 +148,21 @@ export class Watches {
   }
 
   /**
-   * Asks the leaders whether the keys that were absent at WATCH have existed since. The versions cannot show that, yet
+   * Asks the shards whether the keys that were absent at WATCH have existed since. The versions cannot show that, yet
    * the client may have read such a key. What happens after this read cannot have influenced the queued commands, so
    * for that time the versions are enough. The watches are in flight until `done` is called, which may be at once.
    */
   confirmAbsence(node: NodeApi, done: () => void): void {
     const parts = this.#parts.filter(({ absentSince }) => absentSince !== undefined);
+    let open = parts.length;
     for (const part of parts) this.#inFlight.add(part);
     for (const part of parts) {
       readVersions(node, part, (reply) => {
         part.confirm(reply);
-        if (this.#inFlight.delete(part) && this.#inFlight.size === 0) done();
+        this.#inFlight.delete(part);
+        // EXEC must be woken even if the node has discarded the watches meanwhile.
+        open -= 1;
+        if (open === 0) done();
       });
     }
   }
@@ -199,7 +204,7 @@ export class Watches {
     arrivedUs: number,
   ): WatchRequest | ErrorReply {
     if (!this.#input.reserve(bytesOf(keys))) return INPUT_MEMORY_FULL;
-    return new WatchRequest(owner, this.#addPart(keys, slot), group, arrivedUs, this);
+    return new WatchRequest(owner, this.#addPart(keys, slot, owner.stale), group, arrivedUs, this);
   }
 
   /**
@@ -216,7 +221,7 @@ export class Watches {
       else known.push(key);
     }
     const parts = [...byShard.values()].map((part) =>
-      this.#addPart(part, inDatabase(client.database ?? 0, inAnySlots(slotOfKey(part[0] as Uint8Array)))),
+      this.#addPart(part, inDatabase(client.database ?? 0, inAnySlots(slotOfKey(part[0] as Uint8Array))), client.stale),
     );
     const later = new AsyncReply();
     let failure: Reply | undefined;
@@ -235,8 +240,8 @@ export class Watches {
   }
 
   /** The caller has reserved the memory. */
-  #addPart(keys: readonly Uint8Array[], slot: Slot): WatchedKeys {
-    const part = new WatchedKeys(keys, slot);
+  #addPart(keys: readonly Uint8Array[], slot: Slot, stale: boolean): WatchedKeys {
+    const part = new WatchedKeys(keys, slot, stale);
     this.#parts.push(part);
     this.#inFlight.add(part);
     this.keys += keys.length;
