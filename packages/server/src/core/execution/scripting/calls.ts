@@ -41,13 +41,9 @@ import {
 import { ReplyWriter } from "../resp/index.ts";
 import type { LuaInstance } from "./instance.ts";
 import { keyspaceCommandOf, runKeyspaceCommand } from "./keyspace-commands.ts";
-import {
-  CALL_WORK_BYTES,
-  INSTRUCTION_WORK_BYTES,
-  SPECULATIVE_INSTRUCTIONS_MAX,
-  SPECULATIVE_ROWS_MAX,
-} from "./limits.ts";
+import { CALL_WORK_BYTES, INSTRUCTION_WORK_BYTES, SPECULATIVE_INSTRUCTIONS_MAX } from "./limits.ts";
 import type { Commands } from "./runtime.ts";
+import { Speculation } from "./speculation.ts";
 
 /** Thrown to abandon a run without effect. It unwinds through Lua, where `pcall` cannot catch it. */
 export const ABANDONED: unique symbol = Symbol("abandoned");
@@ -106,6 +102,7 @@ export class Calls implements Commands {
    * would fail on nil then goes on, and finds the rows of its further steps.
    */
   readonly #lastReplies: Map<CommandSpec, Reply> = new Map();
+  readonly #speculation: Speculation = new Speculation();
   #current: Run | undefined;
   /** The run's slot, in the currently selected database. */
   #slot!: Slot;
@@ -128,6 +125,7 @@ export class Calls implements Commands {
     this.#slot = run.slot;
     this.#budget = budget;
     this.missed = 0;
+    this.#speculation.reset();
     if (this.effects.length > 0) this.effects = [];
   }
 
@@ -195,7 +193,7 @@ export class Calls implements Commands {
     const reply = runKeyspaceCommand(spec, context, this.#slot, args, isRead);
     // After SWAPDB, the selected database has other rows.
     this.#slot = context.slotIn(database, this.#slot);
-    return reply === NOT_RESIDENT ? this.#miss() : reply;
+    return reply === NOT_RESIDENT ? this.#miss(args) : reply;
   }
 
   #executeOnShard(spec: CommandSpec, name: Uint8Array, args: readonly Uint8Array[]): Reply {
@@ -206,7 +204,7 @@ export class Calls implements Commands {
     if (shardOf(at) !== shardOf(this.#slot)) return this.#referToCoordinator(NOT_LOCAL);
     assert(spec.run !== undefined, "a command with an opcode runs on a shard");
     const reply = spec.run(context, inDatabase(databaseOf(this.#slot), at), args);
-    if (reply === NOT_RESIDENT) return this.#miss(this.#lastReplies.get(spec));
+    if (reply === NOT_RESIDENT) return this.#miss(args, this.#lastReplies.get(spec));
     this.#lastReplies.set(spec, reply);
     return reply;
   }
@@ -217,11 +215,11 @@ export class Calls implements Commands {
     return otherwise;
   }
 
-  #miss(standIn: Reply = NIL): Reply {
+  #miss(args: readonly Uint8Array[], standIn: Reply = NIL): Reply {
     const { instance, context, lookahead } = this.#run;
     // Abandon the run if it has exceeded a limit or has found enough missing rows for one fetch.
     this.missed += 1;
-    if (!context.charge(0) || this.missed >= lookahead * SPECULATIVE_ROWS_MAX) throw ABANDONED;
+    if (!context.charge(0) || !this.#speculation.mayGoOn(args, standIn, lookahead)) throw ABANDONED;
     if (this.missed === 1 && this.#budget > lookahead * SPECULATIVE_INSTRUCTIONS_MAX) {
       this.#budget = lookahead * SPECULATIVE_INSTRUCTIONS_MAX;
       instance.budget = this.#budget;

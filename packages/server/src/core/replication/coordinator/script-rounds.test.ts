@@ -1,5 +1,6 @@
 /** Scripts that visit every job of a queue, as BullMQ's `drain()` does. */
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
+import { Calls } from "../../execution/scripting/calls.ts";
 import { TestCluster } from "./testing/cluster.ts";
 
 const ids = (count: number): string[] => Array.from({ length: count }, (_, at) => `job:${at}`);
@@ -29,4 +30,18 @@ test("a script that misses a page of every key does not need a round for every f
     return bytes`;
   expect(cluster.run(["eval", text, "1", "a"])).toBe("80000000");
   expect(cluster.coordinator.counts.rounds).toBeLessThanOrEqual(8);
+});
+
+test.each([
+  [1, 10_000],
+  [100_000, 3_000],
+])("a loop that stand-ins of %i bytes would keep alive ends soon in each round", (bytes, callsMax) => {
+  const cluster = new TestCluster(2);
+  for (let at = 0; at < 20; at += 1) cluster.direct(["set", `k${at}`, `k${at + 1} ${"v".repeat(bytes)}`]);
+  const text = `local key = KEYS[1]
+    while redis.call('exists', key) == 1 do key = string.match(redis.call('get', key), '^%w+') end return key`;
+  const call = vi.spyOn(Calls.prototype, "call");
+  expect(cluster.run(["eval", text, "1", "k0"])).toBe('"k20"');
+  expect(call.mock.calls.length).toBeLessThan(callsMax);
+  call.mockRestore();
 });
