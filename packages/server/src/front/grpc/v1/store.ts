@@ -1,4 +1,5 @@
 import type { handleUnaryCall, Server, ServerUnaryCall, ServiceDefinition } from "@grpc/grpc-js";
+import { REQUEST_LIMITS } from "../../../core/base/index.ts";
 import {
   type Reply,
   closeSession as SESSION_CLOSE,
@@ -6,10 +7,12 @@ import {
 } from "../../../core/execution/commands/index.ts";
 import type { NodeApi } from "../../../core/node/index.ts";
 import type { Calls } from "../calls.ts";
+import { BATCH_OPERATIONS_MAX } from "../limits.ts";
 import type { Proto } from "../protos.ts";
 import type { BatchReply } from "./batch.ts";
 import { Batches, type BatchRequest } from "./batches.ts";
 import { errorOf } from "./failure.ts";
+import { withListLimit } from "./long-lists.ts";
 import { ANY_COMMAND, OPERATIONS, type Operation } from "./operations.ts";
 import { type OutcomeReceiver, operate, type RunningCall, receiverFor, resultOfFailure } from "./outcome.ts";
 import { scanIn } from "./scan.ts";
@@ -21,6 +24,12 @@ const sessionMessage = (reply: Reply): { session: Uint8Array } | undefined =>
   reply.type === "bulk" ? { session: reply.bytes } : undefined;
 
 type Handler<In, Out> = (call: ServerUnaryCall<In, Out>, receiver: OutcomeReceiver<Out>) => RunningCall | undefined;
+
+const withListLimits = ({ Command, Batch, ...others }: ServiceDefinition): ServiceDefinition => ({
+  ...others,
+  Command: withListLimit(Command as ServiceDefinition[string], REQUEST_LIMITS.argumentsMax),
+  Batch: withListLimit(Batch as ServiceDefinition[string], BATCH_OPERATIONS_MAX),
+});
 
 /** Adds the service `sherd.v1.Store`. */
 export function addStore(server: Server, proto: Proto, node: NodeApi, calls: Calls): void {
@@ -47,7 +56,7 @@ export function addStore(server: Server, proto: Proto, node: NodeApi, calls: Cal
   const operation = <In, Out>(method: string, of: Operation<In, Out>): handleUnaryCall<In, Out> =>
     unary(method, (call, receiver) => operate(calls, call, of, call.request, receiver));
 
-  server.addService(proto.services.get(NAME) as ServiceDefinition, {
+  server.addService(withListLimits(proto.services.get(NAME) as ServiceDefinition), {
     Get: operation("Get", OPERATIONS.get),
     Put: operation("Put", OPERATIONS.put),
     Delete: operation("Delete", OPERATIONS.delete),
