@@ -47,6 +47,8 @@ export const REPLY_STALL_MS_MAX = 60_000;
 export const REPLY_MEMORY_WAIT_MS_MAX: number = REPLY_STALL_MS_MAX + 30_000;
 /** The interval at which waiting reads are woken although the memory is still full, so that they can give up. */
 const WAKE_MS = 500;
+/** A client whose read has been postponed keeps its place in the queue for this long. */
+const PLACE_KEPT_MS = 5_000;
 
 /**
  * Accounts for the large replies that a node holds. A reply is built whole, so that it shows one log position, and its
@@ -64,7 +66,8 @@ export class ReplyMemory {
   isFull = false;
   readonly #bytes = { client: 0, peer: 0 };
   #collectedBytes = 0;
-  #waiting: (() => void)[] = [];
+  #waiting: { readonly sinceMs: number; readonly wake: () => void }[] = [];
+  readonly #keptPlaces: Map<unknown, { readonly sinceMs: number; readonly untilMs: number }> = new Map();
   #nowMs = 0;
   #fullSinceMs = 0;
   #wokenMs = 0;
@@ -124,14 +127,31 @@ export class ReplyMemory {
 
   /**
    * Calls `wake` once, when the memory is no longer full or after a short time. `wake` may be called inside `release`,
-   * so it must only queue work.
+   * so it must only queue work. Reads are woken in the order of `sinceMs`.
    */
-  wait(wake: () => void): void {
-    this.#waiting.push(wake);
+  wait(sinceMs: number, wake: () => void): void {
+    this.#waiting.push({ sinceMs, wake });
+  }
+
+  /**
+   * A read that has waited since `sinceMs` is postponed, and its client will send it again. Without its place it would
+   * start at the end of the queue each time, and starve.
+   */
+  keepPlace(client: unknown, sinceMs: number): void {
+    const earliestMs = Math.min(sinceMs, this.#keptPlaces.get(client)?.sinceMs ?? sinceMs);
+    this.#keptPlaces.set(client, { sinceMs: earliestMs, untilMs: this.#nowMs + PLACE_KEPT_MS });
+  }
+
+  /** Returns the time that `keepPlace` has recorded, once. */
+  takePlace(client: unknown): number | undefined {
+    const place = this.#keptPlaces.get(client);
+    this.#keptPlaces.delete(client);
+    return place?.sinceMs;
   }
 
   tick(nowMs: number): void {
     this.#nowMs = nowMs;
+    for (const [client, { untilMs }] of this.#keptPlaces) if (nowMs >= untilMs) this.#keptPlaces.delete(client);
     if (nowMs - this.#wokenMs >= WAKE_MS) this.#wake();
   }
 
@@ -140,6 +160,6 @@ export class ReplyMemory {
     if (this.#waiting.length === 0) return;
     const waiting = this.#waiting;
     this.#waiting = [];
-    for (const wake of waiting) wake();
+    for (const { wake } of waiting.sort((one, other) => one.sinceMs - other.sinceMs)) wake();
   }
 }

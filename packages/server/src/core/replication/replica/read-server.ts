@@ -65,8 +65,11 @@ class PendingRead implements ScheduledWork {
   slices: SlicedRead | undefined = undefined;
   partsPlace = 0;
   partsBegun = 0;
-  /** The read is known or likely to have a large reply, so it does not run while the memory for those is full. */
-  needsMemory = false;
+  /**
+   * Since when the read has been waiting for reply memory. It is set if the read is known or likely to have a large
+   * reply, so that it does not run while that memory is full.
+   */
+  needsMemorySinceMs: number | undefined = undefined;
   readonly owner: ReadServer;
   /** The seed for random elements in the reply. */
   readonly seed: number;
@@ -187,7 +190,14 @@ export class ReadServer {
         request.returnToSender !== undefined && request.postpone !== undefined && nowMs - arrivedMs >= FORWARDED_WAIT_MS
       );
     });
-    for (const { request } of late) request.postpone?.(POSTPONED_READ_BYTES);
+    for (const serving of late) this.#postpone(serving);
+  }
+
+  #postpone(serving: PendingRead): void {
+    const { request } = release(serving);
+    const { needsMemorySinceMs } = serving;
+    if (needsMemorySinceMs !== undefined) this.#node.admission.replies.keepPlace(request.client, needsMemorySinceMs);
+    request.postpone?.(POSTPONED_READ_BYTES);
   }
 
   /** Call this after entries have been applied. */
@@ -210,23 +220,20 @@ export class ReadServer {
   /** Takes back the reads that need a leader, because this replica no longer leads. */
   takeLinearizable(): Rerouted[] {
     this.#keyReads.waits.giveUp();
-    return this.#takeUndecided().concat(this.#takeWaiting(({ stale }) => !stale));
+    return this.#takeUndecided().concat(this.#takeWaiting(({ stale }) => !stale).map(release));
   }
 
   takeAll(): Rerouted[] {
     const fetching = Array.from(this.#fetching, release);
     this.#fetching.clear();
-    return fetching.concat(
-      this.#takeUndecided(),
-      this.#takeWaiting(() => true),
-    );
+    return fetching.concat(this.#takeUndecided(), this.#takeWaiting(() => true).map(release));
   }
 
-  #takeWaiting(which: (serving: PendingRead) => boolean): Rerouted[] {
-    const taken: Rerouted[] = [];
+  #takeWaiting(which: (serving: PendingRead) => boolean): PendingRead[] {
+    const taken: PendingRead[] = [];
     this.#node.admission.remove((turn) => {
       if (!(turn instanceof PendingRead) || turn.owner !== this || !which(turn)) return false;
-      taken.push(release(turn));
+      taken.push(turn);
       return true;
     });
     this.#waiting -= taken.length;
@@ -302,7 +309,8 @@ export class ReadServer {
       this.#readKeys(serving, nowMs);
       return true;
     }
-    if (serving.needsMemory && this.#node.admission.replies.isFull) return this.#waitForMemory(serving);
+    if (serving.needsMemorySinceMs !== undefined && this.#node.admission.replies.isFull)
+      return this.#waitForMemory(serving);
     // Every attempt judges expiry by the time of the first. Among a thousand keys or hash fields one may expire at any
     // moment, so a read that took a new time for each attempt might never finish.
     const clockMs = Math.min(serving.clockMs ?? nowMs, nowMs);
@@ -354,13 +362,16 @@ export class ReadServer {
     const { env, admission } = this.#node;
     const { request, arrivedMs } = release(serving);
     const isLate = request.returnToSender !== undefined && env.monotonicMs() - arrivedMs >= FORWARDED_WAIT_MS;
-    serving.needsMemory = true;
+    serving.needsMemorySinceMs ??= admission.replies.takePlace(request.client) ?? arrivedMs;
     serving.since ??= this.#replica.stateMachine.applied.place;
     if (admission.replies.isStuck) request.complete(REPLY_MEMORY_FULL);
-    else if (isLate) request.postpone?.(POSTPONED_READ_BYTES);
+    else if (isLate) this.#postpone(serving);
     else {
       this.#fetching.add(serving);
-      admission.replies.wait(() => this.#fetching.delete(serving) && this.#wait(serving, true));
+      admission.replies.wait(
+        serving.needsMemorySinceMs,
+        () => this.#fetching.delete(serving) && this.#wait(serving, true),
+      );
     }
     return true;
   }
