@@ -72,10 +72,8 @@ export class CommandTable {
     const [key] = keys;
     if (key !== undefined && spec?.flags.has("blocking")) return () => this.#blocking.run(key, args, options);
     if (key !== undefined) {
-      // A command such as ZUNIONSTORE has more keys than those at fixed positions.
-      const hasOtherKeys = spec !== undefined && spec.firstKey > 0 && spec.flags.has("movablekeys");
       const slot = slotOf(key);
-      const spansSlots = hasOtherKeys || keys.some((other) => slotOf(other) !== slot);
+      const spansSlots = keys.some((other) => slotOf(other) !== slot);
       return this.#requests.run({ key, args, writes: !reads, spansSlots }, (reply) => reply, options);
     }
     return sendToAnyNode(
@@ -94,7 +92,7 @@ export class CommandTable {
     return specs.get(`${name}|${textOf(args[1]).toUpperCase()}`) ?? specs.get(name);
   }
 
-  /** Returns the keys at fixed positions. For a command without such keys, like EVAL, it asks with COMMAND GETKEYS. */
+  /** Returns the keys. For a command without any at fixed positions, like EVAL, it asks with COMMAND GETKEYS. */
   async #keysOf(
     { firstKey, lastKey, keyStep, flags }: Spec,
     args: Args,
@@ -102,7 +100,10 @@ export class CommandTable {
   ): Promise<readonly Key[]> {
     if (firstKey > 0) {
       const last = lastKey < 0 ? args.length + lastKey : lastKey;
-      return args.filter((_, at) => at >= firstKey && at <= last && (at - firstKey) % keyStep === 0);
+      const fixed = args.filter((_, at) => at >= firstKey && at <= last && (at - firstKey) % keyStep === 0);
+      if (!flags.has("movablekeys")) return fixed;
+      // As in ZUNIONSTORE, the fixed keys are followed by the number of further keys.
+      return fixed.concat(args.slice(last + 2, last + 2 + Number(textOf(args[last + 1]))));
     }
     if (!flags.has("movablekeys")) return [];
     const request = { args: ["COMMAND", "GETKEYS", ...args], retrySafe: true, wholeCluster: false };
