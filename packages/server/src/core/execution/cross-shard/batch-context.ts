@@ -22,6 +22,9 @@ interface Dependencies {
   readonly valueIds: { next: number };
 }
 
+/** The work of visiting one key that the batch has written. */
+const WRITTEN_KEY_WORK_BYTES = 128;
+
 /** The shards count their keys when they apply the changes. */
 const NO_COUNTS = {
   change: (): void => undefined,
@@ -92,6 +95,7 @@ export class BatchContext extends RowContext implements DatabaseChanges {
   }
 
   override keysOf(slot: Slot): readonly FoundKey[] | undefined {
+    if (!this.#chargeWritten()) return undefined;
     const keys = this.#deps.whole.keysOf(databaseOf(slot));
     return keys === null ? this.failOnLongKeys() : keys?.filter(({ expiresAtMs }) => this.isUnexpired(expiresAtMs));
   }
@@ -99,8 +103,14 @@ export class BatchContext extends RowContext implements DatabaseChanges {
   flush(database: number | undefined): void {
     if (!this.#changeAllShards()) return;
     for (let number = 0; number < DATABASES; number += 1) {
-      if (database === undefined || number === this.#numbers.numberOf(database)) this.#deps.rows.flush(number);
+      if (database !== undefined && number !== this.#numbers.numberOf(database)) continue;
+      this.#chargeWritten();
+      this.#deps.rows.flush(number);
     }
+  }
+
+  #chargeWritten(): boolean {
+    return this.charge(this.#deps.rows.written.size * WRITTEN_KEY_WORK_BYTES);
   }
 
   swap(one: number, other: number): void {

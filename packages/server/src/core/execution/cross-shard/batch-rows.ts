@@ -37,6 +37,8 @@ export class BatchRows implements CommandKeyspace {
   readonly written: Map<CachedKey, Row | null> = new Map();
   readonly values: Map<string, WrittenValue> = new Map();
   readonly flushed: number[] = [];
+  /** By database, the keys that the batch has created minus those that it has deleted, since its last flush. */
+  readonly addedKeys: Map<number, number> = new Map();
   /** The size of all writes so far, including those that have been overwritten. */
   writtenBytes = 0;
   readonly #deps: Dependencies;
@@ -150,6 +152,11 @@ export class BatchRows implements CommandKeyspace {
     // A prepare names the key twice: as read and as written.
     this.writtenBytes += 2 * key.length;
     running.written.add(entry.group);
+    const database = databaseOf(slot);
+    const before = this.written.get(entry);
+    const existed = before === undefined ? entry.row !== null && !this.flushed.includes(database) : before !== null;
+    if (existed !== (row !== null))
+      undo.set(this.addedKeys, database, (this.addedKeys.get(database) ?? 0) + (existed ? -1 : 1));
     undo.set(this.written, entry, row);
   }
 
@@ -195,6 +202,7 @@ export class BatchRows implements CommandKeyspace {
     for (const [name, { slot }] of this.values) {
       if (databaseOf(slot) === database) undo.set(this.values, name, undefined);
     }
+    undo.set(this.addedKeys, database, undefined);
     if (!this.flushed.includes(database)) undo.push(this.flushed, database);
   }
 

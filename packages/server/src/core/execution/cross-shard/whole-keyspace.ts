@@ -56,12 +56,8 @@ export class WholeKeyspace {
   /** The count includes expired keys that have not been deleted yet. */
   keyCount(database: number): number | undefined {
     if (!this.require()) return undefined;
-    const isFlushed = this.#rows.flushed.includes(database);
-    let count = isFlushed ? 0 : (this.#counts?.[database] as number);
-    for (const [entry, row] of this.#rows.written) {
-      if (databaseOf(entry.slot) === database) count += (row ? 1 : 0) - (entry.row && !isFlushed ? 1 : 0);
-    }
-    return count;
+    const stored = this.#rows.flushed.includes(database) ? 0 : (this.#counts?.[database] as number);
+    return stored + (this.#rows.addedKeys.get(database) ?? 0);
   }
 
   /** The result may include expired keys. It is null if a shard has too many long keys to list them. */
