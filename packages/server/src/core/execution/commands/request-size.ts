@@ -33,5 +33,7 @@ export function largeCommandRefusalOf(spec: CommandSpec, args: readonly Uint8Arr
   if (spec.family === "scripting" && spec.opcode !== 0) return sizeRefusalOf(args.slice(0, 1), LEVEL_2_REQUEST_LIMITS);
   const mayBeLarge =
     spec.opcode === 0 ? LARGE_LOCAL_COMMANDS.has(spec.name) || isGetKeys(spec, args) : !spec.flags.includes("blocking");
-  return mayBeLarge ? undefined : sizeRefusalOf(args, LEVEL_2_REQUEST_LIMITS);
+  const refusal = mayBeLarge ? undefined : sizeRefusalOf(args, LEVEL_2_REQUEST_LIMITS);
+  if (refusal === undefined || spec.opcode === 0) return refusal;
+  return err(`${refusal.text} for '${spec.name}', as for every command that can block; use fewer keys at once`);
 }

@@ -241,7 +241,7 @@ export class RequestParser {
           // Drop the chunk. It may be a view of a shared buffer, which an idle client would keep alive.
           this.close();
           this.#pointInto(EMPTY_BYTES);
-          if (this.#argCount > LEVEL_2_REQUEST_LIMITS.argumentsMax) this.#bounds.length = 0;
+          if (this.#bounds.length > 2 * LEVEL_2_REQUEST_LIMITS.argumentsMax) this.#bounds.length = 0;
           return Parsed.more;
         }
         if (this.#bytes[this.#at] !== STAR) {
