@@ -120,6 +120,11 @@ export const WAITING_REQUESTS_MAX = 65_536;
 export const WAITING_BYTES_MAX: number = 64 * MIB;
 /** The timeout for a proposed write or a ReadIndex round. The reply then states what is known about the outcome. */
 export const REQUEST_MS_MAX = 10_000;
+/**
+ * Replaces REQUEST_MS_MAX for requests to the coordinator while it has a leader. They wait in one queue for the whole
+ * cluster, which may be long although nothing has failed.
+ */
+export const COORDINATED_MS_MAX = 60_000;
 /** How long a request waits for a leader before it fails with CLUSTERDOWN. */
 export const LEADERLESS_HOLD_MS = 3_000;
 /** If a WAL write takes longer than this, the node transfers its leaderships. */

@@ -1,5 +1,5 @@
-import { type GroupId, mark } from "../../base/index.ts";
-import type { Reply } from "../../execution/commands/index.ts";
+import { COORDINATED_MS_MAX, type GroupId, mark } from "../../base/index.ts";
+import type { ErrorReply, Reply } from "../../execution/commands/index.ts";
 import {
   Batch,
   type BatchDependencies,
@@ -24,17 +24,19 @@ import {
   type SlotKey,
   VOTE_CODEC,
 } from "../../execution/state-machine/index.ts";
-import type { Participants } from "./participants.ts";
+import type { Call, Participants } from "./participants.ts";
 import type { Task } from "./tasks.ts";
 
 /** After this many rounds a batch is cut behind its valid requests, so that they do not wait for the others. */
 const BATCH_ROUNDS_MAX = 4;
 /**
- * A single request fails when it has needed this many rounds and this much time. It holds up all other cross-shard
- * requests, and its sender gives up after REQUEST_MS_MAX.
+ * A single request holds up all other cross-shard requests. So it fails when it has needed this many small rounds and
+ * this much time. Rounds that fetch more are limited by the batch's memory, and by a time that lets the others still run.
  */
 const REQUEST_ROUNDS_MIN = 16;
-export const REQUEST_ROUNDS_MS_MAX = 5_000;
+const SMALL_ROUND_BYTES_MAX: number = 256 * 1024;
+const SMALL_ROUNDS_MS_MAX = 5_000;
+const ROUNDS_MS_MAX: number = COORDINATED_MS_MAX / 2;
 
 /**
  * How an attempt has ended before its decision.
@@ -42,8 +44,9 @@ export const REQUEST_ROUNDS_MS_MAX = 5_000;
  * - `conflict`: another writer has changed something that the batch has read.
  * - `failed`: a shard has not answered, or clients' sessions have answered some requests.
  * - `tooLarge`, `tooSlow`: the batch has exceeded its memory, or its first request has needed too many rounds.
+ * - `rejected`: a shard or the coordinator's group cannot take a message of the batch (`Attempt.rejection`).
  */
-export type AttemptOutcome = "prepared" | "conflict" | "failed" | "tooLarge" | "tooSlow";
+export type AttemptOutcome = "prepared" | "conflict" | "failed" | "tooLarge" | "tooSlow" | "rejected";
 
 export interface AttemptOptions {
   readonly id: BatchId;
@@ -52,6 +55,8 @@ export interface AttemptOptions {
   readonly locksFirst: boolean;
   /** The batch takes no further request once a pass has lasted this long. */
   readonly passMs: number;
+  /** Time limits are extended by this much, because a node was busy with a long command. */
+  readonly busy: { readonly graceMs: number } | undefined;
 }
 
 /** One attempt to execute a batch and prepare it in all its shards. It has no effect until it is decided. */
@@ -61,6 +66,8 @@ export class Attempt {
   readonly joined: Set<GroupId> = new Set();
   /** The final replies that clients' sessions have given instead of letting the requests run, by request index. */
   readonly answered: Map<number, Reply> = new Map();
+  /** The error that a message of the batch would get however often it was sent. */
+  rejection: ErrorReply | undefined;
   rounds = 0;
   /** The time that the passes have taken. */
   runningMs = 0;
@@ -99,18 +106,32 @@ export class Attempt {
 
   *run(): Task<AttemptOutcome> {
     const { batch } = this;
+    const { cache } = this.#deps;
+    let smallRounds = 0;
     do {
+      const bytesBefore = cache.bytes;
       yield* this.#runPass();
       this.rounds += 1;
       const isFetched = yield* this.#fetchRound();
       if (this.#isTooLarge) return "tooLarge";
-      if (!isFetched) return "failed";
+      if (!isFetched) return this.rejection === undefined ? "failed" : "rejected";
       this.followLogTime();
       if (!batch.isComplete && this.rounds >= BATCH_ROUNDS_MAX) batch.cut();
-      const isSlow = this.rounds >= REQUEST_ROUNDS_MIN && this.#elapsedMs >= REQUEST_ROUNDS_MS_MAX;
-      if (!batch.isComplete && isSlow) return "tooSlow";
+      if (cache.bytes - bytesBefore < SMALL_ROUND_BYTES_MAX) smallRounds += 1;
+      if (!batch.isComplete && this.#isTooSlow(smallRounds)) return "tooSlow";
     } while (!batch.isComplete);
     return yield* this.#prepare();
+  }
+
+  #isTooSlow(smallRounds: number): boolean {
+    const msMax = smallRounds >= REQUEST_ROUNDS_MIN ? SMALL_ROUNDS_MS_MAX : ROUNDS_MS_MAX;
+    return this.rounds >= REQUEST_ROUNDS_MIN && this.#elapsedMs >= msMax + (this.#options.busy?.graceMs ?? 0);
+  }
+
+  #call(calls: readonly Call[]): Task<(Uint8Array | undefined)[]> {
+    return this.#shards.call(calls, (error) => {
+      this.rejection = error;
+    });
   }
 
   *#runPass(): Task<void> {
@@ -171,7 +192,7 @@ export class Attempt {
       this.joined.add(group);
       return { group, spec: LOCK, args: [LOCK_CODEC.encode({ ...lock, batch: this.#options.id })] };
     });
-    const encoded = yield* this.#shards.call(calls);
+    const encoded = yield* this.#call(calls);
     const replies: LockReply[] = [];
     for (const [at, { group }] of calls.entries()) {
       const bytes = encoded[at];
@@ -185,7 +206,7 @@ export class Attempt {
 
   *#fetch(fetches: readonly ShardFetch[]): Task<boolean> {
     const calls = fetches.map(({ group, message }) => ({ group, spec: FETCH, args: [FETCH_CODEC.encode(message)] }));
-    const encoded = yield* this.#shards.call(calls);
+    const encoded = yield* this.#call(calls);
     for (const [at, fetch] of fetches.entries()) {
       const bytes = encoded[at];
       if (bytes === undefined) return false;
@@ -205,7 +226,7 @@ export class Attempt {
       const bytes = PREPARE_CODEC.encode({ batch: this.#options.id, timeMs, validUntilMs, reads, changes });
       return { group, spec: mayGrow ? PREPARE_GROWING : PREPARE, args: [bytes] };
     });
-    const encoded = yield* this.#shards.call(calls);
+    const encoded = yield* this.#call(calls);
     let outcome: AttemptOutcome = "prepared";
     for (const [at, [group, { repliedRequests }]] of parts.entries()) {
       const bytes = encoded[at];
@@ -216,7 +237,7 @@ export class Attempt {
       if (isConflict) this.#shards.markContended(group);
       if (outcome !== "conflict") outcome = isConflict ? "conflict" : "failed";
     }
-    return outcome;
+    return this.rejection === undefined ? outcome : "rejected";
   }
 }
 

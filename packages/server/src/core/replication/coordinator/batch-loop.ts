@@ -1,5 +1,5 @@
-import { type GroupId, mark } from "../../base/index.ts";
-import { err } from "../../execution/commands/index.ts";
+import { assert, type GroupId, mark } from "../../base/index.ts";
+import { type ErrorReply, err } from "../../execution/commands/index.ts";
 import {
   type BatchDependencies,
   cacheWrites,
@@ -10,7 +10,7 @@ import {
 } from "../../execution/cross-shard/index.ts";
 import type { BatchId, Decisions } from "../../execution/state-machine/index.ts";
 import type { Replica, Rerouted } from "../replica/index.ts";
-import { Attempt, type AttemptOutcome, REQUEST_ROUNDS_MS_MAX } from "./attempt.ts";
+import { Attempt, type AttemptOutcome } from "./attempt.ts";
 import { Commit } from "./commit.ts";
 import { Mover } from "./mover.ts";
 import { Participants } from "./participants.ts";
@@ -26,12 +26,14 @@ const PASS_MS_MIN = 20;
 const PASS_MS_MAX = 500;
 
 const TOO_SLOW = err(
-  `the request kept finding further keys or elements on other shards for ${REQUEST_ROUNDS_MS_MAX} ms; nothing was done. Give its keys one hash tag, or read less at once.`,
+  "the request kept finding further keys or elements on other shards for too long; nothing was done. Give its keys one hash tag, or read less at once.",
 );
-const tooLarge = (bytes: number): ReturnType<typeof err> =>
+const tooLarge = (bytes: number): ErrorReply =>
   err(
     `a request over several shards may read ${bytes} bytes on this cluster; nothing was done. Give its keys one hash tag, read less at once, or raise memoryMib.`,
   );
+const rejected = ({ text }: ErrorReply): ErrorReply =>
+  err(`the request over several shards could not be committed, and nothing was done: ${text}`);
 
 /** The coordinator of one Raft term. It takes the waiting requests as a batch, commits it, and repeats. */
 export class BatchLoop {
@@ -88,7 +90,7 @@ export class BatchLoop {
       shards,
       mutex: this.#mutex,
       nextId: () => this.#nextId(),
-      commit: (id, participants) => this.#commitBatch(id, participants, [], []),
+      commit: (id, participants) => this.#commitHandover(id, participants),
     });
     this.#tasks = [new TaskRunner(env, this.#run()), new TaskRunner(env, this.mover.run())];
   }
@@ -142,11 +144,11 @@ export class BatchLoop {
   }
 
   *#runBatch(selected: readonly QueuedRequest[]): Task<void> {
-    const { env } = this.#deps;
+    const { env, busy } = this.#deps;
     const startedMs = env.monotonicMs();
     const id = this.#nextId();
     const timeMs = Math.max(this.#timeMs, Math.floor(env.wallMs()));
-    const options = { id, timeMs, locksFirst: this.#previous === "conflict", passMs: this.#passMs };
+    const options = { id, timeMs, locksFirst: this.#previous === "conflict", passMs: this.#passMs, busy };
     const attempt = new Attempt(this.#batchDeps, this.#shards, selected, options);
     this.#previous = yield* attempt.run();
     this.#timeMs = Math.max(attempt.batch.timeMs, attempt.logTimeMs);
@@ -154,7 +156,7 @@ export class BatchLoop {
     const requests = selected.slice(0, attempt.batch.requests.length);
     this.#resize(selected.length, requests.length);
     if (this.#previous === "prepared") yield* this.#decide(id, attempt, requests);
-    else this.#abort(id, attempt, requests, selected.length === 1);
+    if (this.#previous !== "prepared") this.#abort(id, attempt, requests, selected.length === 1);
     attempt.batch.close();
     const waitedMs = env.monotonicMs() - startedMs - attempt.runningMs;
     this.#passMs = Math.min(Math.max(waitedMs, PASS_MS_MIN), PASS_MS_MAX);
@@ -165,28 +167,39 @@ export class BatchLoop {
    * others do not stay in the cache, every batch would fetch them again. So the limit drops, and then doubles again.
    */
   #resize(selected: number, kept: number): void {
-    if (this.#previous === "tooLarge") this.#requestsMax = 1;
-    else if (kept === selected) this.#requestsMax = Math.min(2 * this.#requestsMax, BATCH_REQUESTS_MAX);
+    if (kept === selected) this.#requestsMax = Math.min(2 * this.#requestsMax, BATCH_REQUESTS_MAX);
     else if (this.#batchDeps.cache.bytes > 2 * ROW_CACHE_BYTES) this.#requestsMax = kept;
   }
 
+  /** Returns the error if the record has been rejected. */
   *#commitBatch(
     batch: BatchId,
     participants: readonly GroupId[],
     requests: readonly QueuedRequest[],
     results: readonly RequestResult[],
-  ): Task<void> {
+  ): Task<ErrorReply | undefined> {
     const decision = { batch, participants, nextValueId: this.#batchDeps.valueIds.next };
     const commit = new Commit(this.#deps, this.replica, requests, results, decision);
     this.#queue.remove(requests);
     this.#commit = commit;
     commit.propose();
-    yield () => commit.isCommitted;
+    yield () => commit.isCommitted || commit.rejection !== undefined;
     this.#commit = undefined;
+    return commit.rejection;
   }
 
-  *#decide(id: BatchId, { batch, joined }: Attempt, requests: readonly QueuedRequest[]): Task<void> {
-    yield* this.#commitBatch(id, [...joined], requests, batch.results);
+  *#commitHandover(id: BatchId, participants: readonly GroupId[]): Task<void> {
+    const rejection = yield* this.#commitBatch(id, participants, [], []);
+    assert(rejection === undefined, "only the replies in a commit record can make it invalid");
+  }
+
+  *#decide(id: BatchId, attempt: Attempt, requests: readonly QueuedRequest[]): Task<void> {
+    const { batch, joined } = attempt;
+    attempt.rejection = yield* this.#commitBatch(id, [...joined], requests, batch.results);
+    if (attempt.rejection !== undefined) {
+      this.#previous = "rejected";
+      return this.#queue.restore(requests);
+    }
     this.#shards.finish(joined, id, cacheWrites(this.#batchDeps, batch));
     const counts = this.#counts;
     counts.batches += 1;
@@ -195,13 +208,18 @@ export class BatchLoop {
   }
 
   /** The requests stay in the queue, except those that their clients' sessions have answered. */
-  #abort(id: BatchId, { joined, answered }: Attempt, requests: readonly QueuedRequest[], wasAlone: boolean): void {
+  #abort(id: BatchId, attempt: Attempt, requests: readonly QueuedRequest[], wasAlone: boolean): void {
+    const { joined, answered, rejection } = attempt;
     mark("coordinator: attempt aborted");
     this.#counts.retries += 1;
     this.#shards.finish(joined, id);
     const first = requests[0] as QueuedRequest;
     if (this.#previous === "tooSlow") first.fixedReply = TOO_SLOW;
-    if (this.#previous === "tooLarge" && wasAlone) first.fixedReply = tooLarge(this.#deps.batchBytesMax);
+    if (this.#previous === "tooLarge" || this.#previous === "rejected") {
+      // The request at fault is known only when it has run alone.
+      this.#requestsMax = 1;
+      if (wasAlone) first.fixedReply = rejection ? rejected(rejection) : tooLarge(this.#deps.batchBytesMax);
+    }
     const replies = Array.from(answered, ([index, reply]) => [requests[index] as QueuedRequest, reply] as const);
     this.#queue.remove(replies.map(([queued]) => queued));
     for (const [{ request }, reply] of replies) request.complete(reply);

@@ -1,8 +1,9 @@
 import { mark, slot as toSlot } from "../../base/index.ts";
-import { INDETERMINATE, isWrite, type Reply } from "../../execution/commands/index.ts";
+import { type ErrorReply, INDETERMINATE, isWrite, type Reply } from "../../execution/commands/index.ts";
 import type { RequestResult } from "../../execution/cross-shard/index.ts";
 import { DECIDE, DECISION_CODEC, type Decision } from "../../execution/state-machine/index.ts";
 import type { Replica } from "../replica/index.ts";
+import { isRejection } from "./participants.ts";
 import type { QueuedRequest } from "./request-queue.ts";
 import type { CoordinatorDependencies } from "./types.ts";
 
@@ -14,6 +15,8 @@ const NO_SLOT = toSlot(0);
  */
 export class Commit {
   isCommitted = false;
+  /** The record cannot be committed. All proposals have the same bytes, so this also holds for an uncertain one. */
+  rejection: ErrorReply | undefined;
   readonly #deps: CoordinatorDependencies;
   readonly #replica: Replica;
   readonly #requests: readonly QueuedRequest[];
@@ -41,9 +44,9 @@ export class Commit {
     this.#args = [DECISION_CODEC.encode({ ...decision, replies })];
   }
 
-  /** Proposes the record unless a proposal is in flight. Call this again on every tick until it is committed. */
+  /** Proposes the record unless a proposal is in flight. Call this again on every tick until it is committed or rejected. */
   propose(): void {
-    if (this.#isInFlight || this.isCommitted) return;
+    if (this.#isInFlight || this.isCommitted || this.rejection !== undefined) return;
     this.#isInFlight = true;
     const args = this.#args;
     const complete = (reply?: Reply): void => this.#onOutcome(reply);
@@ -61,7 +64,10 @@ export class Commit {
     this.#isInFlight = false;
     if (reply !== undefined && reply.type !== "error") return this.#answer();
     this.#isUncertain ||= reply?.kind === INDETERMINATE.kind;
-    if (this.#hasLostLeadership) this.#giveUp();
+    if (this.#hasLostLeadership) return this.#giveUp();
+    if (reply === undefined || !isRejection(reply)) return;
+    this.rejection = reply;
+    this.#deps.env.requestIteration();
   }
 
   #answer(): void {

@@ -5,7 +5,8 @@
  * Invariants
  * - A batch is committed exactly when its commit record is in the log of the coordinator's group. Clients are answered
  *   only after that record has been applied, even for a batch that changes nothing.
- * - A batch is aborted only before its record is proposed, or by a later coordinator that has applied all records.
+ * - A batch is aborted only before its record is proposed, if the record can never be applied, or by a later coordinator
+ *   that has applied all records.
  * - Every shard that was sent a lock or a prepare gets a `finish`, from this coordinator or from the next one.
  * - Writes take effect in the order in which they were submitted.
  *

@@ -1,5 +1,13 @@
-import { assert, type GroupId, META_GROUP, mark, type Slot, slot as toSlot } from "../../base/index.ts";
-import type { CommandSpec, ErrorReply, Reply } from "../../execution/commands/index.ts";
+import {
+  ASSEMBLED_BYTES_MAX,
+  assert,
+  type GroupId,
+  META_GROUP,
+  mark,
+  type Slot,
+  slot as toSlot,
+} from "../../base/index.ts";
+import { type CommandSpec, type ErrorReply, err, type Reply } from "../../execution/commands/index.ts";
 import { type CachedKey, type Shards, setVersions } from "../../execution/cross-shard/index.ts";
 import {
   type BatchId,
@@ -21,12 +29,21 @@ const CONTENDED_MS = 1_000;
 /** A shard's report of a nearly full disk is believed for this long. */
 const DISK_FULL_MS = 1_000;
 const NO_SLOT = toSlot(0);
+/** Links and logs take no larger message. The rest is left for headers. */
+const MESSAGE_BYTES_MAX: number = ASSEMBLED_BYTES_MAX - 1024;
+const MESSAGE_TOO_LARGE = err(
+  `the keys that the request uses in one shard, and its changes there, exceed ${MESSAGE_BYTES_MAX} bytes`,
+);
+
+/** Whether a message that has got this reply has had no effect, and would get the same reply again. */
+export const isRejection = (reply: Reply): reply is ErrorReply => reply.type === "error" && reply.kind === "ERR";
 
 /** One message to one shard. */
 export interface Call {
   readonly group: GroupId;
   readonly spec: CommandSpec;
   readonly args: readonly Uint8Array[];
+  readonly slot?: Slot;
 }
 
 class Participant {
@@ -186,13 +203,14 @@ export class Participants implements Shards {
    * Sends the calls together and waits for all replies. A reply is undefined if the call has failed. The router bounds
    * the wait: it gives up on a shard that has had no leader for LEADERLESS_HOLD_MS.
    */
-  *call(calls: readonly Call[]): Task<(Uint8Array | undefined)[]> {
+  *call(calls: readonly Call[], onRejection?: (error: ErrorReply) => void): Task<(Uint8Array | undefined)[]> {
     const replies = new Array<Uint8Array | undefined>(calls.length).fill(undefined);
     let open = calls.length;
     for (const [at, call] of calls.entries()) {
       this.#send(call, (reply) => {
         if (reply.type === "bulk") replies[at] = reply.bytes;
         else this.#onFailure(call, this.#of(call.group), reply);
+        if (isRejection(reply)) onRejection?.(reply);
         open -= 1;
       });
     }
@@ -279,13 +297,14 @@ export class Participants implements Shards {
     if (this.#byGroup.has(group)) this.takeReport(group, slots);
   }
 
-  #send({ group, spec, args }: Call, onReply: (reply: Reply) => void): void {
+  #send({ group, spec, args, slot = NO_SLOT }: Call, onReply: (reply: Reply) => void): void {
     const { env } = this.#deps;
     const complete = (reply: Reply): void => {
       onReply(reply);
       env.requestIteration();
     };
-    this.#deps.requests().route(group, { spec, args, slot: NO_SLOT, redirect: false, stale: false, complete }, args);
+    if (args.some(({ length }) => length > MESSAGE_BYTES_MAX)) return complete(MESSAGE_TOO_LARGE);
+    this.#deps.requests().route(group, { spec, args, slot, redirect: false, stale: false, complete }, args);
   }
 }
 

@@ -1,4 +1,4 @@
-import { mark, REQUEST_MS_MAX, utf8 } from "../../base/index.ts";
+import { COORDINATED_MS_MAX, mark, utf8 } from "../../base/index.ts";
 import { errorReply, type Reply } from "../../execution/commands/index.ts";
 import type { BatchRequest } from "../../execution/cross-shard/index.ts";
 import { type CommandOrigin, type Decisions, REFUSE } from "../../execution/state-machine/index.ts";
@@ -17,7 +17,10 @@ const NOT_BEGUN: Reply = errorReply(
 
 /** A request that waits for a batch, or is in one that has not been decided. */
 export class QueuedRequest implements BatchRequest, Rerouted {
-  readonly request: Request;
+  /** The latest copy of the request, which gets the reply. */
+  request: Request;
+  /** Equal for the copies of a forwarded request. */
+  readonly name: string | undefined;
   readonly spec: Request["spec"];
   readonly slot: Request["slot"];
   readonly args: readonly Uint8Array[];
@@ -40,6 +43,7 @@ export class QueuedRequest implements BatchRequest, Rerouted {
     this.bytes = args.reduce((bytes, { length }) => bytes + length, 0);
     this.clientOrigin = origin?.isFromClient === true ? origin : undefined;
     this.nodeOrigin = origin?.isFromClient === true ? undefined : origin;
+    this.name = this.nodeOrigin ? `${this.nodeOrigin.session}:${this.nodeOrigin.sequence}` : request.forwardId;
     // The router's rejection of a request in a session takes the request's number, in its turn.
     const [kind, text] = args as [Uint8Array, Uint8Array];
     if (spec === REFUSE) this.fixedReply = errorReply(utf8(kind), utf8(text));
@@ -50,6 +54,7 @@ export class QueuedRequest implements BatchRequest, Rerouted {
 export class RequestQueue {
   readonly #decisions: Decisions;
   #requests: QueuedRequest[] = [];
+  readonly #byName: Map<string, QueuedRequest> = new Map();
   #bytes = 0;
 
   constructor(decisions: Decisions) {
@@ -64,9 +69,20 @@ export class RequestQueue {
     return this.#requests.length < QUEUE_REQUESTS_MAX && this.#bytes < QUEUE_BYTES_MAX;
   }
 
-  add(request: QueuedRequest): void {
-    this.#requests.push(request);
-    this.#bytes += request.bytes;
+  /**
+   * A node that gets no reply for a while sends its requests again. A copy takes the place of the request that still
+   * waits, or a long queue would grow by itself.
+   */
+  add(queued: QueuedRequest): void {
+    const { name } = queued;
+    const earlier = name === undefined ? undefined : this.#byName.get(name);
+    if (earlier !== undefined) {
+      earlier.request = queued.request;
+      return;
+    }
+    if (name !== undefined) this.#byName.set(name, queued);
+    this.#requests.push(queued);
+    this.#bytes += queued.bytes;
   }
 
   /**
@@ -81,13 +97,13 @@ export class RequestQueue {
     for (const queued of this.#requests) {
       if (selected.length >= countMax) break;
       const { nodeOrigin, clientOrigin, slot } = queued;
-      const origin = nodeOrigin ?? clientOrigin;
-      const number = origin && `${nodeOrigin === undefined ? slot : ""} ${origin.session} ${origin.sequence}`;
-      // A second copy of a write waits for the next batch, where it finds the stored reply.
+      const number = clientOrigin && `${slot} ${clientOrigin.sequence}`;
+      // A client's retry of a write waits for the next batch, where it finds the stored reply. After a move of
+      // its slot, the retry may name another session id.
       if (number !== undefined && numbers.has(number)) break;
       const before = pending.get(nodeOrigin?.session ?? 0) ?? 0;
       const reply = nodeOrigin && this.#decisions.replyWithoutRunning(nodeOrigin, before);
-      if (reply !== undefined || nowMs - queued.arrivedMs > REQUEST_MS_MAX) {
+      if (reply !== undefined || nowMs - queued.arrivedMs > COORDINATED_MS_MAX) {
         answered.set(queued, reply);
         continue;
       }
@@ -100,16 +116,25 @@ export class RequestQueue {
     return selected;
   }
 
+  /** Puts requests back that have been removed for a batch that has then had no effect. */
+  restore(requests: readonly QueuedRequest[]): void {
+    for (const queued of requests.concat(this.takeAll())) this.add(queued);
+  }
+
   remove(requests: Iterable<QueuedRequest>): void {
     const removed = new Set(requests);
     if (removed.size === 0) return;
-    for (const { bytes } of removed) this.#bytes -= bytes;
+    for (const { bytes, name } of removed) {
+      this.#bytes -= bytes;
+      if (name !== undefined) this.#byName.delete(name);
+    }
     this.#requests = this.#requests.filter((queued) => !removed.has(queued));
   }
 
   takeAll(): QueuedRequest[] {
     const all = this.#requests;
     this.#requests = [];
+    this.#byName.clear();
     this.#bytes = 0;
     return all;
   }

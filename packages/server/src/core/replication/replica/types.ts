@@ -41,6 +41,8 @@ export interface Request {
    * `ChainFeature`). It is undefined or NO_CHAIN for a request without an order.
    */
   readonly chain?: number | undefined;
+  /** Identifies the message in which another node has forwarded the request. A node may repeat a message. */
+  readonly forwardId?: string | undefined;
   /** A MONITOR on the client's node wants the commands that its scripts call: see `withScriptCalls`. */
   readonly traced?: boolean;
   /** Called exactly once, possibly inside the call that submits the request. */

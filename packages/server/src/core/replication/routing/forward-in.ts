@@ -170,6 +170,10 @@ export class ForwardedRequest implements Request {
     return this.#client === undefined ? undefined : `${this.#from} ${this.#client}`;
   }
 
+  get forwardId(): string {
+    return `${this.#from} ${this.#id}`;
+  }
+
   postpone(bytes: number): void {
     this.#respond(this.#from, { id: this.#id, reply: undefined, tooLargeBytes: bytes }, false);
   }

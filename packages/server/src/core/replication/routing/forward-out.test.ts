@@ -1,6 +1,8 @@
 import { beforeEach, expect, test } from "vitest";
 import {
+  COORDINATED_MS_MAX,
   FORWARDS_INFLIGHT_MAX,
+  type GroupId,
   groupId,
   LARGE_REQUEST_LIMITS,
   LEADERLESS_HOLD_MS,
@@ -14,11 +16,13 @@ import {
 import { ReplyMemory } from "../../execution/admission/index.ts";
 import { type CommandSpec, defineInternalCommand, type Reply } from "../../execution/commands/index.ts";
 import { Opcode, Sessions } from "../../execution/state-machine/index.ts";
+import type { ClusterMap } from "../cluster/index.ts";
 import { ClockSkewMonitor } from "../leadership/clock-skew.ts";
 import { LeaderEligibility } from "../leadership/leader-eligibility.ts";
 import type { Forward } from "../messages/index.ts";
 import type { Request, Rerouted } from "../replica/index.ts";
 import { ForwardOut } from "./forward-out.ts";
+import type { ForwardDependencies } from "./forward-reads.ts";
 import { FORWARD_OVERTAKEN_MS, FORWARD_RETRY_MS } from "./limits.ts";
 import { ReplyReceiver } from "./reply-receiver.ts";
 import { WriteReplyFetcher } from "./write-reply-fetcher.ts";
@@ -65,6 +69,7 @@ let replies: Map<string, Reply>;
 let requeued: Rerouted[];
 let shard: Shard;
 let out: ForwardOut;
+let map: { coordinator?: GroupId };
 
 beforeEach(() => {
   now = 0;
@@ -73,10 +78,12 @@ beforeEach(() => {
   replies = new Map();
   requeued = [];
   shard = new Shard();
+  map = {};
   let number = 0;
   const dependencies = {
     env: { monotonicMs: () => now, requestIteration: () => {} },
     upgrade: { obstacleTo: () => undefined, levelOf: () => 3 },
+    map: { current: map as ClusterMap, shardOf: () => GROUP } as ForwardDependencies["map"],
     largeRequests: LARGE,
     busy: { meter: { add: () => {} } },
     numbers: { next: () => ++number },
@@ -530,4 +537,16 @@ test("a large write whose shard has lost its leader fails as soon as any other",
   now = REQUEST_MS_MAX;
   out.tick();
   expect(kinds()).toEqual(["INDETERMINATE"]);
+});
+
+test("requests to a coordinator that has a leader wait longer, and the repetitions of a read have one id", () => {
+  map.coordinator = GROUP;
+  write("w");
+  serve();
+  read("r");
+  for (; now < COORDINATED_MS_MAX; now += FORWARD_RETRY_MS) out.tick();
+  expect(replies.size).toBe(0);
+  expect(new Set(sent.flatMap(({ forward }) => (forward.origin ? [] : [forward.id]))).size).toBe(2);
+  out.tick();
+  expect(kinds()).toEqual(["INDETERMINATE", "CLUSTERDOWN"]);
 });

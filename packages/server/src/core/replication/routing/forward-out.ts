@@ -14,14 +14,15 @@ import {
 } from "../../base/index.ts";
 import { INDETERMINATE, type Reply } from "../../execution/commands/index.ts";
 import { type CommandOrigin, Opcode, SESSION_ERROR } from "../../execution/state-machine/index.ts";
+import { coordinatorOf } from "../cluster/index.ts";
 import type { ForwardReply } from "../messages/index.ts";
 import type { Request, Rerouted } from "../replica/index.ts";
 import { type Deliver, type ForwardDependencies, ForwardReads, type Requeue } from "./forward-reads.ts";
-import { countedBytesOf, FORWARD_OVERTAKEN_MS, FORWARD_RETRY_MS } from "./limits.ts";
+import { COORDINATOR_QUEUE_MS, countedBytesOf, FORWARD_OVERTAKEN_MS, FORWARD_RETRY_MS } from "./limits.ts";
+import { noLeaderError } from "./no-leader.ts";
 import type { Offer, ReplyReceiver } from "./reply-receiver.ts";
 import type { WriteReplyFetcher } from "./write-reply-fetcher.ts";
 
-const NO_LEADER: Reply = { type: "error", kind: "CLUSTERDOWN", text: "The shard has no leader" };
 const NOT_TAKEN: Reply = {
   type: "error",
   kind: "CLUSTERDOWN",
@@ -412,8 +413,10 @@ export class ForwardOut {
     if (first === undefined) return;
     const leaderless = this.#dependencies.hints.reachableLeader(stream.group) === undefined;
     if (!leaderless) stream.ledMs = now;
-    // The extra time of a large write passes only while there is a leader.
-    const extraMs = Math.min(stream.extraMs, Math.max(0, stream.ledMs - first.arrivedMs));
+    const map = this.#dependencies.map.current;
+    const queueMs = stream.group === coordinatorOf(map) ? COORDINATOR_QUEUE_MS : 0;
+    // The extra time passes only while there is a leader.
+    const extraMs = Math.min(stream.extraMs + queueMs, Math.max(0, stream.ledMs - first.arrivedMs));
     if (mayTakeEffect(first)) {
       if (now - first.arrivedMs >= REQUEST_MS_MAX + extraMs) this.#abandon(stream);
       return;
@@ -430,7 +433,8 @@ export class ForwardOut {
     }
     // The failed writes leave gaps in the sequence numbers, so the session cannot continue.
     this.#abandon(stream);
-    for (const write of expired) write.request.complete(leaderless ? NO_LEADER : NOT_TAKEN);
+    const error = leaderless ? noLeaderError(map, stream.group) : NOT_TAKEN;
+    for (const write of expired) write.request.complete(error);
   }
 }
 

@@ -1,15 +1,16 @@
 import { type GroupId, isLargeRequest, LEVEL_1, type NodeId, REQUEST_MS_MAX } from "../../base/index.ts";
 import { errorReply, INDETERMINATE, type Reply } from "../../execution/commands/index.ts";
 import { isClientCommand, originAt } from "../../execution/state-machine/index.ts";
+import { coordinatorOf } from "../cluster/index.ts";
 import type { Forward, ForwardReply } from "../messages/index.ts";
 import type { Request, Rerouted } from "../replica/index.ts";
 import type { RoutingDependencies } from "./dependencies.ts";
-import { FORWARD_OVERTAKEN_MS, FORWARD_RETRY_MS } from "./limits.ts";
+import { COORDINATOR_QUEUE_MS, FORWARD_OVERTAKEN_MS, FORWARD_RETRY_MS } from "./limits.ts";
 import type { Offer, ReplyReceiver } from "./reply-receiver.ts";
 
 export type ForwardDependencies = Pick<
   RoutingDependencies,
-  "env" | "numbers" | "hints" | "upgrade" | "largeRequests" | "busy"
+  "env" | "map" | "numbers" | "hints" | "upgrade" | "largeRequests" | "busy"
 >;
 /** Sends a command to a node, which may be this one. */
 export type Deliver = (to: NodeId, forward: Forward) => void;
@@ -88,8 +89,14 @@ export class ForwardReads {
     this.#attempt(read);
   }
 
+  #isCoordinator(group: GroupId): boolean {
+    return group === coordinatorOf(this.#dependencies.map.current);
+  }
+
   #attempt(read: Read): void {
-    const id = this.#dependencies.numbers.next();
+    // All repetitions have one id, by which the coordinator recognizes a request that is still in its queue.
+    const repeatedId = read.attempts.length > 1 && this.#isCoordinator(read.group) ? read.attempts[1] : undefined;
+    const id = repeatedId ?? this.#dependencies.numbers.next();
     read.attempts = read.attempts.length === 0 ? [id] : [...read.attempts, id];
     read.sentMs = this.#dependencies.env.monotonicMs();
     this.#byId.set(id, read);
@@ -188,7 +195,7 @@ export class ForwardReads {
     this.#groups = new Map(this.#groups);
     for (const [group, reads] of this.#groups) {
       reads.open = new Set(reads.open);
-      this.#expire(reads, now - REQUEST_MS_MAX);
+      this.#expire(reads, now - REQUEST_MS_MAX - (this.#isCoordinator(group) ? COORDINATOR_QUEUE_MS : 0));
       this.retarget(group);
       for (const read of reads.open) {
         if (!isLost(read, reads, now)) continue;

@@ -1,6 +1,15 @@
 /** Limits that several files of this folder share. Times are in milliseconds. */
 
-import { encodedBytesOf, isLargeRequest, type LargeRequestLimits } from "../../base/index.ts";
+import {
+  COORDINATED_MS_MAX,
+  encodedBytesOf,
+  isLargeRequest,
+  type LargeRequestLimits,
+  REQUEST_MS_MAX,
+} from "../../base/index.ts";
+
+/** The time that is added to the timeout of a request to the coordinator, for the wait in its queue. */
+export const COORDINATOR_QUEUE_MS: number = COORDINATED_MS_MAX - REQUEST_MS_MAX;
 
 /**
  * If no forwarded command of a shard has been answered for this long, all are sent again, because a message may have

@@ -7,9 +7,10 @@ import {
   LEVEL_3,
   type NodeId,
   type RateLimitedLog,
+  REPLY_BYTES_MAX,
   REQUEST_MS_MAX,
 } from "../../base/index.ts";
-import { type CommandSpec, type Reply, replyBytes, replyMemoryBytes } from "../../execution/commands/index.ts";
+import { type CommandSpec, err, type Reply, replyBytes, replyMemoryBytes } from "../../execution/commands/index.ts";
 import { encodeForward, type Forward, type ForwardReply } from "../messages/index.ts";
 import type { Request, Rerouted } from "../replica/index.ts";
 import { ArrivalClock } from "./arrival-clock.ts";
@@ -22,6 +23,15 @@ import { ReplyReceiver } from "./reply-receiver.ts";
 import { ReplySender } from "./reply-sender.ts";
 import { Router } from "./router.ts";
 import { WriteReplyFetcher } from "./write-reply-fetcher.ts";
+
+/**
+ * Below format level 3 a reply must fit into one frame, which has twice REPLY_BYTES_MAX. The limits of those levels do
+ * not count the statuses that scripts return.
+ */
+const WHOLE_REPLY_BYTES_MAX: number = 1.5 * REPLY_BYTES_MAX;
+const NOT_FORWARDED = err(
+  `the command has run, but its reply exceeds the ${WHOLE_REPLY_BYTES_MAX} bytes that nodes can forward below format level 3`,
+);
 
 export interface RequestCounts {
   /** Requests that are waiting for a reachable leader. */
@@ -213,9 +223,11 @@ export class Requests {
   #sendReply(to: NodeId, response: ForwardReply, repeatable: boolean, group: GroupId | undefined): void {
     const { self, env } = this.#dependencies;
     const { id, reply } = response;
-    const largeBytes = this.#largeBytesOf(reply, group);
+    const bytes = reply === undefined ? 0 : replyBytes(reply);
+    const largeBytes = this.#isLarge(bytes, group) ? replyMemoryBytes(reply as Reply) : undefined;
     if (to === self) this.#selfReplies.push(largeBytes === undefined ? response : { ...response, largeBytes });
-    else if (largeBytes === undefined) this.#replyFlow.send(to, response, repeatable);
+    else if (largeBytes === undefined)
+      this.#replyFlow.send(to, bytes > WHOLE_REPLY_BYTES_MAX ? { id, reply: NOT_FORWARDED } : response, repeatable);
     else {
       this.replySender.hold(to, id, reply as Reply, largeBytes);
       this.#replyFlow.send(to, { ...response, reply: undefined, largeBytes }, false);
@@ -223,11 +235,10 @@ export class Requests {
     env.requestIteration();
   }
 
-  /** The memory of a large reply, or undefined. Below level 3 no reply is large, because an old node may have asked. */
-  #largeBytesOf(reply: Reply | undefined, group: GroupId | undefined): number | undefined {
+  /** Below level 3 no reply is large, because an old node may have asked. */
+  #isLarge(bytes: number, group: GroupId | undefined): boolean {
     const { admission, replicas } = this.#dependencies;
-    if (reply === undefined || group === undefined || replyBytes(reply) <= admission.replies.limits.largeBytes)
-      return undefined;
-    return (replicas.get(group)?.stateMachine.level ?? LEVEL_3) >= LEVEL_3 ? replyMemoryBytes(reply) : undefined;
+    if (group === undefined || bytes <= admission.replies.limits.largeBytes) return false;
+    return (replicas.get(group)?.stateMachine.level ?? LEVEL_3) >= LEVEL_3;
   }
 }

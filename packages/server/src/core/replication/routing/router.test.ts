@@ -1,5 +1,6 @@
 import { beforeEach, expect, test } from "vitest";
 import {
+  COORDINATED_MS_MAX,
   type GroupId,
   groupId,
   LARGE_REQUEST_LIMITS,
@@ -282,7 +283,22 @@ test("a request that times out for lack of capacity reports that, and not a miss
   route({ ...client("nobody leads"), complete });
   now += LEADERLESS_HOLD_MS;
   router.tick();
-  expect(texts).toEqual(["The shard's leader has too much to do", "The shard has no leader"]);
+  expect(texts).toEqual([
+    "The shard's leader has too much to do",
+    "The shard has no leader (shard 1); see sherd status",
+  ]);
+});
+
+test("a request waits longer for room at the coordinator", () => {
+  coordinator = GROUP;
+  replica!.accepts = false;
+  route(client("waiting"));
+  now = COORDINATED_MS_MAX - 1;
+  router.tick();
+  expect(done).toEqual([]);
+  now += 1;
+  router.tick();
+  expect(done).toEqual(["waiting CLUSTERDOWN"]);
 });
 
 test("a read that waits for a route keeps its arrival time", () => {

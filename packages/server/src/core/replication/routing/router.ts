@@ -1,4 +1,5 @@
 import {
+  COORDINATED_MS_MAX,
   type GroupId,
   LEADERLESS_HOLD_MS,
   LEVEL_3,
@@ -18,8 +19,8 @@ import type { RoutingDependencies } from "./dependencies.ts";
 import { ForwardedRequest, Refusal } from "./forward-in.ts";
 import type { ForwardOut } from "./forward-out.ts";
 import { countedBytesOf } from "./limits.ts";
+import { noLeaderError } from "./no-leader.ts";
 
-const NO_LEADER: Reply = { type: "error", kind: "CLUSTERDOWN", text: "The shard has no leader" };
 const NO_ROOM: Reply = { type: "error", kind: "CLUSTERDOWN", text: "The shard's leader has too much to do" };
 const TOO_MANY: Reply = { type: "error", kind: "CLUSTERDOWN", text: "Too many requests wait for the shard" };
 
@@ -70,7 +71,7 @@ const ROUTES: Readonly<Record<Kind, Readonly<Record<ReplicaRole, Route>>>> = {
 /**
  * Routes each request: to the local replica if it leads, to the leader's node, or back to a client that wants
  * redirections. Requests without a route wait in order. After LEADERLESS_HOLD_MS they fail with CLUSTERDOWN, which
- * promises that they had no effect.
+ * promises that they had no effect. Requests that wait for room in the coordinator's queue have more time.
  */
 export class Router {
   readonly #dependencies: RoutingDependencies;
@@ -145,20 +146,23 @@ export class Router {
   }
 
   tick(graceMs = 0): void {
-    const limit = this.#arrivals.nowMs() - graceMs - LEADERLESS_HOLD_MS;
+    const { hints, map } = this.#dependencies;
     for (const group of Array.from(this.#queues.keys())) {
       this.drain(group);
       const queue = this.#queues.get(group) ?? [];
+      const hasLeader = hints.reachableLeader(group) !== undefined;
+      const holdMs = hasLeader && !this.#ownsKeys(group) ? COORDINATED_MS_MAX : LEADERLESS_HOLD_MS;
+      const limit = this.#arrivals.nowMs() - graceMs - holdMs;
       const expired = queue.filter((item) => item.arrivedMs <= limit);
       if (expired.length === 0) continue;
       const kept = queue.filter((item) => item.arrivedMs > limit);
       if (kept.length === 0) this.#queues.delete(group);
       else this.#queues.set(group, kept);
       mark("router: no leader for too long");
-      const hasLeader = this.#dependencies.hints.reachableLeader(group) !== undefined;
+      const error = hasLeader ? NO_ROOM : noLeaderError(map.current, group);
       for (const item of expired) {
         this.#count(item, -1);
-        refuse(item.request, this.#isTooNew(group, item) ? tooNew(NOT_YET) : hasLeader ? NO_ROOM : NO_LEADER);
+        refuse(item.request, this.#isTooNew(group, item) ? tooNew(NOT_YET) : error);
       }
     }
   }

@@ -71,6 +71,8 @@ export function parse(job: Job): Parsed | undefined {
 export class TestCluster {
   readonly clock: { nowMs: number } = { nowMs: 1_000_000 };
   readonly shards: TestShard[];
+  /** The time by which the node extends timeouts. */
+  readonly busy: { graceMs: number } = { graceMs: 0 };
   /** The coordinator's own group. */
   readonly own: TestShard;
   readonly coordinator: Coordinator;
@@ -129,6 +131,7 @@ export class TestCluster {
         this.map = editMap(this.map, edit, this.map.version + 1);
         complete();
       },
+      busy: this.busy,
       commandLimits: COMMAND_LIMITS,
       batchBytesMax,
       warnings: { log: () => undefined },
