@@ -82,19 +82,27 @@ function splitRanges(ranges: readonly Range[]): Range[] {
 }
 
 /**
- * Scans a slot range of a sherd cluster. A cursor is a slot and a position in it. On the cluster port, a node returns
- * keys only for the shards that it leads, so each SCAN is sent between two reads of the shard. If both succeed, the
- * node is the leader and the page is complete. If the leader has moved, the whole pipeline is redirected.
+ * Scans a slot range of a sherd cluster. A cursor is a slot and a position in it. SHARDS ALL makes the node read the
+ * slots wherever they have moved. Older releases lack that option, and their slots do not move.
+ *
+ * On the cluster port, an older node returns keys only for the shards that it leads, so each SCAN is sent between two
+ * reads of the shard. If both succeed, the node is the leader and the page is complete. If the leader has moved, the whole
+ * pipeline is redirected.
  */
 async function scanSlots(store: Store, { from, to }: Range, take: TakeKeys): Promise<void> {
   const witness = keyInSlot(from);
   let last: Uint8Array | undefined;
+  let scope = ["SHARDS", "ALL"];
   for (let cursor = String(from); ; ) {
     const replies = await store.pipeline(witness, [
       ["EXISTS", witness],
-      ["SCAN", cursor, "COUNT", String(PAGE_KEYS)],
+      ["SCAN", cursor, "COUNT", String(PAGE_KEYS), ...scope],
       ["EXISTS", witness],
     ]);
+    if (scope.length > 0 && replies[1] instanceof RespError && replies[1].message === "ERR syntax error") {
+      scope = [];
+      continue;
+    }
     const page = pageOf(replies[1], store.name);
     const keys: Uint8Array[] = [];
     for (const key of page.keys) {

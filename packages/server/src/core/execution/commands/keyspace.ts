@@ -10,8 +10,9 @@ export const keyspaceCommands: readonly CommandSpec[] = [
   ...defineCommands("generic", [
     {
       name: "scan",
-      syntax: "SCAN cursor [MATCH pattern] [COUNT count] [TYPE type]",
-      summary: "Returns a batch of keys and the cursor for the next batch.",
+      syntax: "SCAN cursor [MATCH pattern] [COUNT count] [TYPE type] [SHARDS ALL]",
+      summary:
+        "Returns a batch of keys and the cursor for the next batch. `SHARDS ALL` covers the whole cluster on the cluster port too.",
       since: "2.8.0",
       arity: -2,
       flags: ["readonly"],

@@ -54,18 +54,21 @@ interface ScanOptions {
   readonly count: number;
   /** The TYPE option. */
   readonly kind: string | undefined;
+  /** The option SHARDS ALL. On the cluster port, a scan otherwise skips the slots that move to a node that it has passed. */
+  readonly isOfAllShards: boolean;
 }
 
 /** Handles SCAN. `uptimeMs` is a monotonic clock. */
 export function scan(
   args: readonly Uint8Array[],
-  client: KeyspaceClient,
+  caller: KeyspaceClient,
   node: NodeApi,
   uptimeMs: () => number,
 ): Reply | AsyncReply {
   const options = scanOptions(args, node.requestLimits);
   if ("type" in options) return options;
-  const { pattern, count, kind } = options;
+  const { pattern, count, kind, isOfAllShards } = options;
+  const client = isOfAllShards ? { redirect: false, stale: caller.stale, database: caller.database ?? 0 } : caller;
   const until = uptimeMs() + SCAN_MS;
   const keys: Uint8Array[] = [];
   let examined = 0;
@@ -116,6 +119,7 @@ function scanOptions(args: readonly Uint8Array[], limits: RequestLimits): ScanOp
   let pattern: Uint8Array | undefined;
   let count = COUNT_DEFAULT;
   let kind: string | undefined;
+  let isOfAllShards = false;
   for (let at = 1; at < args.length; at += 2) {
     const value = args[at + 1];
     if (value === undefined) return SYNTAX_ERROR;
@@ -137,11 +141,15 @@ function scanOptions(args: readonly Uint8Array[], limits: RequestLimits): ScanOp
       case "type":
         kind = word(value);
         break;
+      case "shards":
+        if (word(value) !== "all") return SYNTAX_ERROR;
+        isOfAllShards = true;
+        break;
       default:
         return SYNTAX_ERROR;
     }
   }
-  return { from, pattern, count, kind };
+  return { from, pattern, count, kind, isOfAllShards };
 }
 
 const CURSOR = /^\d{1,20}$/;
