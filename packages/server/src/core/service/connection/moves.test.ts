@@ -2,6 +2,7 @@ import { expect, test } from "vitest";
 import { groupId } from "../../base/index.ts";
 import { array, integer, NEEDS_COORDINATOR, NIL, observing } from "../../execution/commands/index.ts";
 import { encodeKeyOffer, KEY_WAIT } from "../../execution/state-machine/index.ts";
+import { editMap } from "../../replication/cluster/index.ts";
 import { withMovedSlots } from "../../replication/cluster/layout.ts";
 import type { FakeNode } from "./testing/fake-node.ts";
 import { world } from "./testing/world.ts";
@@ -94,4 +95,21 @@ test("a cluster client that opens a session after a move is redirected once, so 
   moveC(node);
   const open = (client: typeof early) => client.ask("SHERD.OPEN", "c", "5");
   expect([early, early, another(true)].map(open)).toEqual([expect.stringMatching(/^-MOVED 7365 .*:7379$/), 7, 7]);
+});
+
+test("WAIT does not wait for a shard that has been removed since the connection wrote to it", () => {
+  const { node, client } = world({ ...cluster, manual: false });
+  client.ask("SET", "a", "1");
+  const merged = withMovedSlots(node.map, [{ from: 0, to: 16_383, group: groupId(1), epoch: 2 }]);
+  node.map = editMap(merged, { expected: merged.version, removeShard: groupId(2) }, merged.version + 1);
+  expect(client.ask("WAIT", "0", "0")).toEqual(expect.any(Number));
+});
+
+test("SCAN with SHARDS ALL covers the shards that other nodes lead, also on the cluster port", () => {
+  const { node, client, another } = world({ ...cluster, manual: false });
+  client.ask("SET", "a", "1");
+  node.leaderOf = () => ({ node: "other" }) as unknown as ReturnType<FakeNode["leaderOf"]>;
+  node.isUp = () => true;
+  expect(another(true).ask("SCAN", "0")).toEqual(["0", []]);
+  expect(another(true).ask("SCAN", "0", "SHARDS", "ALL")).toEqual(["0", ["a"]]);
 });

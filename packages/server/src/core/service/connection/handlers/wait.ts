@@ -10,6 +10,7 @@ import {
   type Reply,
 } from "../../../execution/commands/index.ts";
 import type { NodeApi } from "../../../node/index.ts";
+import { isShardRemoved } from "../../../replication/cluster/index.ts";
 import type { Client, ReplicaWait, SharedState, WaitCondition, WaitDone } from "../state/index.ts";
 
 /** The longest time that WAIT blocks. */
@@ -38,7 +39,8 @@ function waitFor(
   forMs: number,
   replyOf: (...known: Parameters<WaitDone>) => Reply,
 ): Reply | AsyncReply {
-  const { written } = order;
+  // A shard that has been removed would never answer. Its keys have moved long before.
+  const written = order.written.filter((group) => !isShardRemoved(node.map, group));
   if (written.length === 0) return replyOf(reachableReplicas(node), true);
   let started: ReplicaWait | undefined;
   const end = (): void => {
