@@ -120,6 +120,7 @@ export function drawProfile(random: Random, name = "default"): Profile {
 function drawMoveLimits(random: Random): MoveLimits {
   if (random.chance(0.25)) return { ...MOVE_LIMITS, chunkBytes: 8 * KIB };
   return {
+    ...MOVE_LIMITS,
     chunkBytes: random.pick([1, 8]) * KIB,
     chunkRowsMin: random.pick([1, 4]),
     chunkRowsMax: random.pick([4, 32]),

@@ -2,6 +2,7 @@ import { ByteReader, LEVEL_1, LEVEL_3, type Slot } from "../../core/base/index.t
 import { hasLegacyId, idOf, pagesBelow, valuePages } from "../../core/storage/btree/index.ts";
 import { RowKind, type StoredKeyspace, type StoredPart, type StoredRows } from "../../core/storage/store/index.ts";
 import { describeBytes } from "../target/types.ts";
+import { ownershipOf, type StoredOwnership } from "./stored-ownership.ts";
 import { pageName, type ValueProblem } from "./stored-values.ts";
 
 interface Holder {
@@ -43,7 +44,8 @@ export async function checkValueIds(rows: StoredRows, report: (problem: ValuePro
     const isHarmless = (levelRow === undefined ? LEVEL_1 : new ByteReader(levelRow).u16()) >= LEVEL_3;
     const nextId = valuesRow === undefined ? 1 : new ByteReader(valuesRow).u64();
     const databases = spaces.filter(({ group }) => group === first.group);
-    for (const [id, holders] of await suspects(rows, databases, nextId)) {
+    const ownership = await ownershipOf(rows, spaces, first.group);
+    for (const [id, holders] of await suspects(rows, databases, nextId, ownership)) {
       const overlapping = await withCommonPages(rows, id, holders);
       for (const holder of holders) {
         const { space, slot, key } = holder;
@@ -67,21 +69,25 @@ export async function checkValueIds(rows: StoredRows, report: (problem: ValuePro
 
 /**
  * Returns, by id, the keys of one shard whose id occurs twice or is not below `nextId`. The second scan runs only if
- * there are any.
+ * there are any. Slots that have moved bring the ids of their former shard, so only an id that occurs twice in one slot
+ * counts then.
  */
 async function suspects(
   rows: StoredRows,
   databases: readonly StoredKeyspace[],
   nextId: number,
+  ownership: StoredOwnership,
 ): Promise<Map<number, Holder[]>> {
   const found = new Map<number, Holder[]>();
-  const seen = new IdSet();
-  for await (const { payload } of holdersIn(rows, databases)) {
+  let [seen, seenIn] = [new IdSet(), ""];
+  for await (const { space, slot, payload } of holdersIn(rows, databases, ownership)) {
+    const scope = ownership.hasMoved ? `${space.database} ${slot}` : "";
+    if (scope !== seenIn) [seen, seenIn] = [new IdSet(), scope];
     const id = idOf(payload);
     if (!seen.add(id) || (id >= nextId && hasLegacyId(payload))) found.set(id, []);
   }
   if (found.size === 0) return found;
-  for await (const holder of holdersIn(rows, databases)) {
+  for await (const holder of holdersIn(rows, databases, ownership)) {
     // Copy the bytes, because they are views that would retain a whole batch of rows.
     found.get(idOf(holder.payload))?.push({ ...holder, key: holder.key.slice(), payload: holder.payload.slice() });
   }
@@ -89,13 +95,17 @@ async function suspects(
 }
 
 /** Rows that cannot be read are skipped here, because `StoredValues` reports them. */
-async function* holdersIn(rows: StoredRows, databases: readonly StoredKeyspace[]): AsyncGenerator<Holder> {
+async function* holdersIn(
+  rows: StoredRows,
+  databases: readonly StoredKeyspace[],
+  ownership: StoredOwnership,
+): AsyncGenerator<Holder> {
   for (const space of databases) {
     let from: Uint8Array | undefined;
     do {
       const part = await new Promise<StoredPart>((resolve) => rows.part(space.keyspace, "keys", from, resolve));
       for (const { slot, name, row } of part.rows) {
-        if (row !== undefined && row.kind !== RowKind.string && idOf(row.payload) !== 0) {
+        if (row !== undefined && row.kind !== RowKind.string && idOf(row.payload) !== 0 && !ownership.excludes(slot)) {
           yield { space, slot, key: name, payload: row.payload };
         }
       }

@@ -1,7 +1,8 @@
 import { expect, test } from "vitest";
-import { LEVEL_2, latin1 } from "../../core/base/index.ts";
+import { groupId, LEVEL_2, latin1, SLOT_COUNT } from "../../core/base/index.ts";
 import type { Engine } from "../../core/env/index.ts";
 import { Entries, Replica } from "../../core/execution/state-machine/testing/replica.ts";
+import { TestCluster } from "../../core/replication/coordinator/testing/cluster.ts";
 import { StoredRows } from "../../core/storage/store/index.ts";
 import { keyClass, RowClass } from "../../core/storage/store/layout.ts";
 import type { World } from "../../core/storage/store/testing/world.ts";
@@ -21,7 +22,7 @@ const answering = (world: World): Engine =>
     },
   }) as Partial<Engine> as Engine;
 
-async function check({ world }: Replica): Promise<{ problems: string[]; checked: ValuesChecked }> {
+async function check({ world }: { readonly world: World }): Promise<{ problems: string[]; checked: ValuesChecked }> {
   const problems: string[] = [];
   const rows = new StoredRows(world.env, answering(world));
   const report = ({ key, what, severity }: ValueProblem): number =>
@@ -168,4 +169,21 @@ test("value ids that format level 2 assigned twice are reported with their effec
   );
   log.raise();
   expect(await after("del b c")).toContainEqual(expect.stringMatching(/^note: f: it has the same value id .*harmless/));
+});
+
+test("neither the incomplete values of a move nor the value ids that it brings are problems", async () => {
+  const cluster = new TestCluster(2);
+  const destination = cluster.shards[0]!;
+  for (const key of ["a", "b"]) cluster.direct(`sadd ${key} ${numbered(2_000, String)}`);
+  cluster.reshard([{ from: 0, to: SLOT_COUNT - 1, group: groupId(1) }]);
+  cluster.moveLimits.chunkRowsMax = 4;
+  while ((cluster.coordinator.transfer?.rows ?? 0) <= 4) {
+    if (cluster.messages.length > 0) cluster.deliver();
+    cluster.work();
+  }
+  destination.restart();
+  expect(await check(destination)).toMatchObject({ problems: [], checked: { keys: 1 } });
+  cluster.finishMoves();
+  destination.restart();
+  expect(await check(destination)).toMatchObject({ problems: [], checked: { keys: 2 } });
 });

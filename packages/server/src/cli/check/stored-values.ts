@@ -17,6 +17,7 @@ import {
   type StoredPart,
   type StoredRows,
 } from "../../core/storage/store/index.ts";
+import { ownershipOf, type StoredOwnership } from "./stored-ownership.ts";
 
 /** The number of B+tree pages that are read in one batch. */
 const PAGES_AT_ONCE = 256;
@@ -73,8 +74,10 @@ export class StoredValues {
 
   async run(onProgress: (keys: number) => void = () => undefined): Promise<void> {
     const spaces = await new Promise<readonly StoredKeyspace[]>((resolve) => this.#rows.keyspaces(resolve));
-    for (const space of spaces)
-      await new KeyspaceCheck(this.#rows, space, this.checked, this.#report, onProgress).run();
+    for (const space of spaces) {
+      const ownership = await ownershipOf(this.#rows, spaces, space.group);
+      await new KeyspaceCheck(this.#rows, { ...space, ownership }, this.checked, this.#report, onProgress).run();
+    }
   }
 }
 
@@ -84,6 +87,7 @@ type Pages = Map<number, number>;
 class KeyspaceCheck {
   readonly #rows: StoredRows;
   readonly #space: StoredKeyspace;
+  readonly #ownership: StoredOwnership;
   readonly #checked: ValuesChecked;
   readonly #report: (problem: ValueProblem) => void;
   readonly #onProgress: (keys: number) => void;
@@ -92,13 +96,14 @@ class KeyspaceCheck {
 
   constructor(
     rows: StoredRows,
-    space: StoredKeyspace,
+    { ownership, ...space }: StoredKeyspace & { readonly ownership: StoredOwnership },
     checked: ValuesChecked,
     report: (problem: ValueProblem) => void,
     onProgress: (keys: number) => void,
   ) {
     this.#rows = rows;
     this.#space = space;
+    this.#ownership = ownership;
     this.#checked = checked;
     this.#report = report;
     this.#onProgress = onProgress;
@@ -154,7 +159,7 @@ class KeyspaceCheck {
     let pages: Pages = new Map();
     for await (const rows of this.#parts("pages")) {
       for (const row of rows) {
-        if (row.name.length === ITEM_NAME_BYTES) continue;
+        if (row.name.length === ITEM_NAME_BYTES || this.#ownership.excludes(row.slot)) continue;
         if (row.slot !== slot && pages.size > 0) {
           yield [slot as Slot, pages];
           pages = new Map();
@@ -172,6 +177,7 @@ class KeyspaceCheck {
     let values: Pages = new Map();
     for await (const rows of this.#parts("keys")) {
       for (const { slot: at, name: key, row } of rows) {
+        if (this.#ownership.excludes(at)) continue;
         if (at !== slot && values.size > 0) {
           yield [slot as Slot, values];
           values = new Map();

@@ -1,16 +1,17 @@
 import { expect, test } from "vitest";
-import { SESSION_IDLE_MS, SESSION_STEP_MS_MAX } from "../../base/index.ts";
+import { SESSION_IDLE_MS, SESSION_STEP_MS_MAX, slot } from "../../base/index.ts";
 import type { Reply } from "../commands/index.ts";
 import { CLIENT_SESSION_LIMITS, type ClientSessionLimits, ClientSessions, FAR_AHEAD } from "./client-sessions.ts";
 
 const integer = (value: number): Reply => ({ type: "integer", value });
 const kindOf = (reply: Reply | undefined): string | undefined => (reply?.type === "error" ? reply.kind : reply?.type);
+const SLOT = slot(0);
 const ID = 81_920;
 const BASE = 4_000_000_007;
 
 /** Runs a command as the state machine does. Returns its reply, and whether it ran. */
 function run(sessions: ClientSessions, number: number, ackedBelow = 1, effect = (): Reply => integer(number)) {
-  const known = sessions.admit(ID, BASE + number, BASE + ackedBelow);
+  const known = sessions.admit(ID, BASE + number, BASE + ackedBelow, SLOT);
   if (known !== undefined) return [known, false] as const;
   const reply = effect();
   sessions.store(ID, BASE + number, reply);
@@ -47,9 +48,9 @@ test("sequence numbers are accepted in any order, once each, also after a restar
 test("a sequence number of an unknown session is rejected", () => {
   const sessions = new ClientSessions(0);
   sessions.open(ID, BASE);
-  expect(kindOf(sessions.admit(ID, BASE, BASE))).toBe("SESSIONUNKNOWN");
-  expect(kindOf(sessions.admit(ID, BASE + 2 + FAR_AHEAD, BASE + 2 + FAR_AHEAD))).toBe("SESSIONUNKNOWN");
-  expect(kindOf(sessions.admit(ID + 1, BASE + 1, BASE + 1))).toBe("SESSIONUNKNOWN");
+  expect(kindOf(sessions.admit(ID, BASE, BASE, SLOT))).toBe("SESSIONUNKNOWN");
+  expect(kindOf(sessions.admit(ID, BASE + 2 + FAR_AHEAD, BASE + 2 + FAR_AHEAD, SLOT))).toBe("SESSIONUNKNOWN");
+  expect(kindOf(sessions.admit(ID + 1, BASE + 1, BASE + 1, SLOT))).toBe("SESSIONUNKNOWN");
   expect(run(sessions, 1)[1]).toBe(true);
 });
 
@@ -124,7 +125,7 @@ test("replies beyond the total limit are not stored, and only the session that s
   ]);
   expect(run(sessions, 3, 1, large(950))[1]).toBe(true);
   expect(kindOf(run(sessions, 4)[0])).toBe("SESSIONFULL");
-  expect(sessions.admit(ID + 1, BASE + 1, BASE + 1)).toBeUndefined();
+  expect(sessions.admit(ID + 1, BASE + 1, BASE + 1, SLOT)).toBeUndefined();
   expect(run(sessions, 4, 4)[1]).toBe(true);
 });
 

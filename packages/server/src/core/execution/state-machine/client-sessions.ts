@@ -2,11 +2,16 @@ import {
   ByteReader,
   ByteWriter,
   CLIENT_SESSION_WINDOW,
+  isInRange,
   mark,
   SESSION_IDLE_MS,
   SESSION_REPLY_BYTES_MAX,
+  type Slot,
+  type SlotRange,
 } from "../../base/index.ts";
 import { errorReply, type Reply } from "../commands/index.ts";
+import { type ClientSession, decodeSession, encodeSession } from "./client-session-row.ts";
+import { FIRST_BASE_ID, mergeSessions, RANDOM_BASE_MIN, sessionIdOfBase } from "./moves/session-merge.ts";
 import { decodeReply, encodeReply } from "./reply.ts";
 import { SessionClock } from "./session-clock.ts";
 import { SESSION_ERROR } from "./sessions.ts";
@@ -20,19 +25,13 @@ const CLIENT_SESSIONS_REPLY_BYTES_MAX: number = 64 * MIB;
 /** A session that keeps less than this may store another reply even when the total is reached. */
 const CLIENT_SESSION_REPLY_BYTES_FREE: number = 1 * KIB;
 
-/** A lower base may have been chosen by several clients, so it does not identify a session. */
-const RANDOM_BASE_MIN: number = 2 ** 32;
-/** A session that has come from another shard has this id plus its base, because its old id may be given out here. */
-const ADOPTED_IDS: number = 2 ** 52;
-
-const bucketOf = (number: number): number => Math.floor(number / 2 ** 32);
+const NONE: readonly never[] = [];
 
 const PREFIX = "client-session:";
 /** A sequence number this far ahead belongs to a session of another cluster that happens to have the same id. */
 export const FAR_AHEAD: number = 2 ** 24;
 /** The system row that holds the `SessionClock`. */
 const CLOCK = "client-sessions";
-const FORMAT = 1;
 
 /** These limits decide how entries are applied, so they must be the same on all replicas for ever. */
 export interface ClientSessionLimits {
@@ -74,23 +73,6 @@ export const NOT_KEPT: Reply = errorReply(
   "the command took effect; its reply was too large to be kept",
 );
 
-interface ClientSession {
-  readonly id: number;
-  /**
-   * Sequence numbers start after this one. The client draws it at random, so a session of another cluster with the same
-   * id has other numbers.
-   */
-  readonly base: number;
-  ackedBelow: number;
-  usedMs: number;
-  replyBytes: number;
-  /**
-   * The replies that the client has not acknowledged. The map is undefined while there are none, which is the usual
-   * case.
-   */
-  replies: Map<number, Uint8Array> | undefined;
-}
-
 /**
  * The sessions of client libraries that retry writes themselves (docs/formats/entry.md). A node's session keeps the
  * order of many clients' commands. The commands of a client's session run in any order, because each is retried on its
@@ -106,8 +88,10 @@ export class ClientSessions {
   readonly #limits: ClientSessionLimits;
   #clock: SessionClock;
   #replyBytes = 0;
-  /** The sessions with a random base, by `bucketOf` their base. */
-  readonly #byBase: Map<number, Set<ClientSession>> = new Map();
+  /** The sessions by the other ids that clients may use for them. */
+  readonly #byAlias: Map<number, Set<ClientSession>> = new Map();
+  /** Adopted sessions do not count against the limit, so that merging shards leaves room for the clients' new ones. */
+  #adopted = 0;
 
   static readonly rowPrefix: string = PREFIX;
 
@@ -135,9 +119,9 @@ export class ClientSessions {
     }
   }
 
-  open(id: number, base: number): Reply {
+  open(id: number, base: number, openedMs = 0): Reply {
     const { sessionsMax } = this.#limits;
-    if (this.#sessions.size >= sessionsMax) {
+    if (this.#sessions.size - this.#adopted >= sessionsMax) {
       mark("client session: limit reached");
       return errorReply(
         "SESSIONLIMIT",
@@ -152,6 +136,9 @@ export class ClientSessions {
       usedMs: this.#clock.nowMs,
       replyBytes: 0,
       replies: undefined,
+      openedMs,
+      formerIds: NONE,
+      unknownSlots: NONE,
     });
     this.#changed.add(id);
     return { type: "integer", value: id };
@@ -160,25 +147,24 @@ export class ClientSessions {
   #add(session: ClientSession): void {
     this.#sessions.set(session.id, session);
     this.#replyBytes += session.replyBytes;
-    if (session.base < RANDOM_BASE_MIN) return;
-    const bucket = this.#byBase.get(bucketOf(session.base)) ?? new Set();
-    this.#byBase.set(bucketOf(session.base), bucket.add(session));
+    if (session.id >= FIRST_BASE_ID) this.#adopted += 1;
+    for (const alias of aliasesOf(session))
+      this.#byAlias.set(alias, (this.#byAlias.get(alias) ?? new Set()).add(session));
   }
 
   /**
-   * Returns the id under which this shard keeps the session of a sequence number. A client goes on using the id that
-   * another shard has given it when its slots move, but its numbers follow a random base, which identifies the session.
+   * Returns the id under which this shard keeps a session. A client goes on using the id that another shard has given it
+   * when its slots move. Ids repeat between shards, so the sequence number must fit as well.
    */
   resolve(id: number, sequence: number): number {
     const named = this.#sessions.get(id);
     if (named !== undefined && isNumberOf(named, sequence)) return id;
-    return this.#nearBase(sequence, (session) => isNumberOf(session, sequence))?.id ?? id;
-  }
-
-  /** Of several matches it returns the one with the lowest id, because the order of a bucket differs between replicas. */
-  #nearBase(number: number, matches: (session: ClientSession) => boolean): ClientSession | undefined {
-    const near = [0, 1].flatMap((below) => [...(this.#byBase.get(bucketOf(number) - below) ?? [])]);
-    return near.filter(matches).sort((left, right) => left.id - right.id)[0];
+    // The lowest id wins, because the order of a set differs between replicas.
+    let found: number | undefined;
+    for (const session of this.#byAlias.get(id) ?? NONE) {
+      if (isNumberOf(session, sequence)) found = Math.min(session.id, found ?? session.id);
+    }
+    return found ?? id;
   }
 
   /** The sessions that another shard can adopt, as their rows. */
@@ -186,27 +172,27 @@ export class ClientSessions {
     return [...this.#sessions.values()].filter(({ base }) => base >= RANDOM_BASE_MIN).map(encodeSession);
   }
 
-  /** Adds a session of the shard from which slots have come. A session with the same base is the same client's. */
-  adopt(row: Uint8Array): void {
-    const { base, ackedBelow, replies } = decodeSession(row);
+  /** Takes over the sessions of the shard from which the range has come. Sessions with the same base are one client's. */
+  adopt(rows: readonly Uint8Array[], range: SlotRange, logTimeMs: number): void {
     if (this.#sessions.size === 0) this.#clock.reset();
-    const known = this.#nearBase(base, (session) => session.base === base);
-    const id = known?.id ?? ADOPTED_IDS + (base % ADOPTED_IDS);
-    const acknowledged = Math.max(ackedBelow, known?.ackedBelow ?? 0);
-    const kept = [...(replies ?? []), ...(known?.replies ?? [])].filter(([sequence]) => sequence >= acknowledged);
-    const merged = new Map(kept);
-    const replyBytes = [...merged.values()].reduce((bytes, { length }) => bytes + length, 0);
-    if (this.#sessions.has(id)) this.#drop(id);
-    const usedMs = this.#clock.nowMs;
-    this.#add({
-      id,
-      base,
-      ackedBelow: acknowledged,
-      usedMs,
-      replyBytes,
-      replies: merged.size > 0 ? merged : undefined,
-    });
-    this.#changed.add(id);
+    // The other half of the time allows for the difference between the shards' clocks.
+    const adoption = { range, recentAfterMs: logTimeMs - this.#limits.idleMs / 2 };
+    const arrived = new Set<number>();
+    for (const arriving of rows.map(decodeSession)) {
+      arrived.add(arriving.base);
+      const known = [...(this.#byAlias.get(sessionIdOfBase(arriving.base)) ?? [undefined])];
+      for (const here of known) {
+        if (here !== undefined) this.#drop(here.id);
+        const merged = { ...mergeSessions(here, arriving, adoption), usedMs: this.#clock.nowMs };
+        this.#add(merged);
+        this.#changed.add(merged.id);
+      }
+    }
+    for (const here of this.#sessions.values()) {
+      if (arrived.has(here.base)) continue;
+      here.unknownSlots = mergeSessions(here, undefined, adoption).unknownSlots;
+      this.#changed.add(here.id);
+    }
   }
 
   /** Closes a session at its client's request. */
@@ -218,7 +204,7 @@ export class ClientSessions {
    * Returns a reply to give without running the command. If it returns undefined, the caller must run the command and
    * `store` its reply.
    */
-  admit(id: number, sequence: number, ackedBelow: number): Reply | undefined {
+  admit(id: number, sequence: number, ackedBelow: number, slot: Slot): Reply | undefined {
     const session = this.#sessions.get(id);
     if (session === undefined || !isNumberOf(session, sequence)) {
       mark("client session: unknown");
@@ -239,6 +225,10 @@ export class ClientSessions {
     }
     if (sequence < session.ackedBelow) {
       return errorReply(SESSION_ERROR.acknowledged, `command ${sequence} of session ${id} was acknowledged`);
+    }
+    if (session.unknownSlots.length > 0 && session.unknownSlots.some((range) => isInRange(range, slot))) {
+      mark("client session: unknown for a moved slot");
+      return errorReply(SESSION_ERROR.unknown, `session ${id} has expired for this key, or was not opened for it`);
     }
     return this.#isFull(session) || sequence >= session.ackedBelow + this.#limits.window
       ? errorReply(SESSION_ERROR.full, "too many replies are kept for clients; take those that wait, and try again")
@@ -324,48 +314,16 @@ export class ClientSessions {
     this.#replyBytes -= session.replyBytes;
     this.#sessions.delete(id);
     this.#changed.add(id);
-    const bucket = this.#byBase.get(bucketOf(session.base));
-    if (bucket?.delete(session) === true && bucket.size === 0) this.#byBase.delete(bucketOf(session.base));
+    if (id >= FIRST_BASE_ID) this.#adopted -= 1;
+    for (const alias of aliasesOf(session)) {
+      const sharing = this.#byAlias.get(alias);
+      if (sharing?.delete(session) === true && sharing.size === 0) this.#byAlias.delete(alias);
+    }
   }
 }
 
 const isNumberOf = ({ base, ackedBelow }: ClientSession, sequence: number): boolean =>
   sequence > base && sequence <= ackedBelow + FAR_AHEAD;
 
-function encodeSession({ id, base, ackedBelow, usedMs, replyBytes, replies }: ClientSession): Uint8Array {
-  const out = new ByteWriter(48 + replyBytes + (replies?.size ?? 0) * 12);
-  out.u8(FORMAT);
-  out.u64(id);
-  out.u64(base);
-  out.u64(ackedBelow);
-  out.u64(usedMs);
-  out.u32(replies?.size ?? 0);
-  for (const [sequence, bytes] of replies ?? []) {
-    out.u64(sequence);
-    out.block(bytes);
-  }
-  return out.copy();
-}
-
-function decodeSession(row: Uint8Array): ClientSession {
-  const input = new ByteReader(row);
-  const format = input.u8();
-  if (format !== FORMAT) throw new RangeError(`row of a client's session has format ${format}`);
-  const session: ClientSession = {
-    id: input.u64(),
-    base: input.u64(),
-    ackedBelow: input.u64(),
-    usedMs: input.u64(),
-    replyBytes: 0,
-    replies: undefined,
-  };
-  const count = input.u32();
-  if (count > 0) session.replies = new Map();
-  for (let left = count; left > 0; left -= 1) {
-    const sequence = input.u64();
-    const bytes = input.block().slice();
-    session.replies?.set(sequence, bytes);
-    session.replyBytes += bytes.length;
-  }
-  return session;
-}
+const aliasesOf = ({ base, formerIds }: ClientSession): readonly number[] =>
+  base < RANDOM_BASE_MIN ? NONE : [sessionIdOfBase(base), ...formerIds];

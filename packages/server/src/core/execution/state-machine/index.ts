@@ -126,8 +126,9 @@ export {
   type TransferStep,
   versionOffsetOfEpoch,
 } from "./moves/format.ts";
-export { SlotOwnership } from "./moves/ownership.ts";
+export { SLOTS_ROW, SlotOwnership } from "./moves/ownership.ts";
 export { SEAL_CODEC } from "./moves/seal.ts";
+export { RANDOM_BASE_MIN, sessionIdOfBase } from "./moves/session-merge.ts";
 export { decodeSlotStats, encodeSlotStats, type SlotStats } from "./moves/slot-stats.ts";
 export type { SlotSource } from "./moves/source.ts";
 export { newShardRows } from "./new-shard.ts";

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { groupId, latin1Bytes, SLOT_COUNT, slot } from "../../base/index.ts";
+import { groupId, latin1Bytes, SESSION_IDLE_MS, SESSION_STEP_MS_MAX, SLOT_COUNT, slot } from "../../base/index.ts";
 import {
   areUnchanged,
   decodeObservation,
@@ -9,8 +9,20 @@ import {
   transactions,
 } from "../../execution/commands/index.ts";
 import { shown } from "../../execution/commands/testing/rows.ts";
-import { DECIDE, encodeSessionNumber, FINISH, LOCK, Opcode } from "../../execution/state-machine/index.ts";
-import { TestCluster } from "./testing/cluster.ts";
+import {
+  type CommandOrigin,
+  DECIDE,
+  EXPORT_ROWS,
+  encodeSessionNumber,
+  FINISH,
+  IMPORT_ROWS_GROWING,
+  LOCK,
+  Opcode,
+  PREPARE,
+  sessionIdOfBase,
+} from "../../execution/state-machine/index.ts";
+import { RangeScan } from "../replica/range-scan.ts";
+import { parse, TestCluster } from "./testing/cluster.ts";
 
 const SLOT_OF_A = slotOfKey(latin1Bytes("a"));
 const members = (count: number, prefix = "m"): string[] => Array.from({ length: count }, (_, at) => `${prefix}${at}`);
@@ -118,7 +130,8 @@ test("a flush of the destination alone makes the move start again", () => {
 });
 
 test("a cancelled move leaves no rows in the destination", () => {
-  const cluster = movingA((filled) => filled.direct(["sadd", "a", ...members(20_000)]));
+  const cluster = movingA((filled) => filled.direct(["sadd", "a", ...members(2_000)]));
+  cluster.moveLimits.chunkRowsMax = 4;
   while ((cluster.coordinator.transfer?.rows ?? 0) < 10) {
     cluster.work();
     cluster.deliver();
@@ -126,7 +139,7 @@ test("a cancelled move leaves no rows in the destination", () => {
   cluster.reshard([]);
   cluster.finishMoves();
   expect([cluster.direct("scard a"), keyCounts(cluster), cluster.shards[0]!.storedPages()]).toEqual([
-    "20000",
+    "2000",
     [0, 1],
     0,
   ]);
@@ -157,4 +170,199 @@ test("an atomic read notices a key that existed only while its slot was in anoth
   cluster.reshard([{ from: SLOT_OF_A, to: SLOT_OF_A, group: groupId(2) }]);
   cluster.finishMoves();
   expect(areUnchanged(first, observe())).toBe(false);
+});
+
+const moveA = (cluster: TestCluster, group: number): void => {
+  cluster.reshard([{ from: SLOT_OF_A, to: SLOT_OF_A, group: groupId(group) }]);
+  cluster.finishMoves();
+};
+
+/** Opens a session in a shard. The result gives the origin of each write, which acknowledges no other. */
+function openSession(cluster: TestCluster, shard: number, base: number): (number: number) => CommandOrigin {
+  const session = Number(shown(cluster.shards[shard]!.apply(Opcode.sessionOpen, slot(0), [encodeSessionNumber(base)])));
+  return (number) => ({ session, sequence: base + number, ackedBelow: base + 1, isFromClient: true });
+}
+
+/** Lets the idle sessions of both shards expire, while `keepAlive` is called every minute. */
+function passIdleTime(cluster: TestCluster, keepAlive: () => void): void {
+  for (let ms = 0; ms <= SESSION_IDLE_MS; ms += SESSION_STEP_MS_MAX) {
+    cluster.clock.nowMs += SESSION_STEP_MS_MAX;
+    for (const shard of cluster.shards) shard.apply(Opcode.time, slot(0), []);
+    keepAlive();
+  }
+}
+
+test("a retry does not run again after its session has expired at the new owner and has been adopted anew", () => {
+  const cluster = new TestCluster(2);
+  const write = openSession(cluster, 1, 2 ** 45);
+  moveA(cluster, 1);
+  expect(cluster.direct("incr a", write(1))).toBe("1");
+  passIdleTime(cluster, () => cluster.direct("incr d", write(2)));
+  const other = slotOfKey(latin1Bytes("d"));
+  cluster.reshard([{ from: other, to: other, group: groupId(1) }]);
+  cluster.finishMoves();
+  cluster.shards[0]!.restart();
+  for (const run of [cluster.direct, cluster.run])
+    expect(run.call(cluster, "incr a", write(1))).toMatch(/SESSIONUNKNOWN/);
+  expect([2, 3].map((number) => cluster.direct("incr d", write(number)))).toEqual(["1", "2"]);
+  expect(cluster.direct("get a")).toBe('"1"');
+});
+
+test("a retry does not run again in a session that has expired at the former owner, but not at the new one", () => {
+  const [cluster, base] = [new TestCluster(2), 2 ** 45];
+  const [atFirst, atSecond] = [openSession(cluster, 0, base), openSession(cluster, 1, base)];
+  cluster.direct("incr a", atSecond(1));
+  passIdleTime(cluster, () => cluster.direct("incr b", atFirst(2)));
+  moveA(cluster, 1);
+  expect(cluster.direct("incr a", atFirst(1))).toMatch(/SESSIONUNKNOWN/);
+  expect(cluster.direct("incr b", atFirst(3))).toBe("2");
+});
+
+test("a recent session works for moved slots although the former owner did not have it yet", () => {
+  const [cluster, base] = [new TestCluster(2), 2 ** 45];
+  const write = openSession(cluster, 0, base);
+  moveA(cluster, 1);
+  expect(cluster.direct("incr a", { ...write(1), session: sessionIdOfBase(base) })).toBe("1");
+  expect(cluster.direct("incr a", write(1))).toBe("1");
+});
+
+test("adopted sessions whose bases are close are not taken for each other", () => {
+  const cluster = new TestCluster(2);
+  const [lower, higher] = [openSession(cluster, 1, 2 ** 45), openSession(cluster, 1, 2 ** 45 + 1_000_000)];
+  cluster.direct("incr a", higher(1));
+  moveA(cluster, 1);
+  expect([higher(1), lower(1), higher(2)].map((origin) => cluster.direct("incr a", origin))).toEqual(["1", "2", "3"]);
+});
+
+test("two copies of a write in one batch run once, although they name their session differently", () => {
+  const [cluster, base] = [new TestCluster(2), 2 ** 45];
+  const origin = openSession(cluster, 1, base)(1);
+  moveA(cluster, 1);
+  cluster.submit(parse(["incr", "a"])!, () => {}, origin);
+  expect(cluster.run("incr a", { ...origin, session: sessionIdOfBase(base) })).toBe("1");
+});
+
+test("the chunks of two leaders of the source are not mixed", () => {
+  const cluster = movingA((filled) => {
+    filled.moveLimits.chunkRowsMax = 16;
+    filled.direct("set {a}1 old");
+  });
+  const source = cluster.shards[1]!;
+  cluster.settle(EXPORT_ROWS);
+  // The first leader's reply is lost. It has the key that the second leader's chunk has no room for.
+  source.exportRows(cluster.messages[0]!.request.args);
+  const changeBack = source.changeExporter();
+  cluster.direct(["mset", ...members(16, "{a}0").flatMap((key) => [key, "new"])]);
+  cluster.deliver();
+  changeBack();
+  cluster.finishMoves();
+  expect(cluster.direct("get {a}1")).toBe('"old"');
+});
+
+test("a prepare that overtakes the last import does not make the move start again", () => {
+  const cluster = movingA(() => {});
+  cluster.settle(LOCK);
+  cluster.direct("set a 1");
+  cluster.settle(IMPORT_ROWS_GROWING);
+  expect(cluster.messages.map(({ request }) => request.spec)).toEqual([IMPORT_ROWS_GROWING, PREPARE, PREPARE]);
+  cluster.deliver(2);
+  cluster.finishMoves();
+  expect([cluster.direct("get a"), cluster.coordinator.counts.failedTransfers]).toEqual(['"1"', 0]);
+});
+
+test("a range ends with the slot that reaches its size", () => {
+  const cluster = new TestCluster(2);
+  cluster.moveLimits.rangeBytes = 10_000;
+  for (const key of ["b", "c"]) cluster.direct(["set", key, "x".repeat(20_000)]);
+  cluster.reshard([{ from: 3_000, to: 4_000, group: groupId(2) }]);
+  cluster.settle(LOCK);
+  expect(cluster.coordinator.transfer?.range).toEqual({ from: 3_000, to: slotOfKey(latin1Bytes("b")) });
+  cluster.finishMoves();
+  expect(keyCounts(cluster)).toEqual([1, 1]);
+});
+
+test("a long garbage collection queue delays the handover without locking the range", () => {
+  const cluster = movingA((filled) => {
+    filled.moveLimits.gcItemsMax = 0;
+    filled.direct(["rpush", "a", ...members(5_000)]);
+    filled.direct("del a");
+  });
+  for (let tick = 1; tick <= 20; tick += 1) {
+    cluster.clock.nowMs += 50;
+    cluster.settle(LOCK);
+    expect([cluster.messages, cluster.direct("incr a")]).toEqual([[], `${tick}`]);
+  }
+  cluster.shards[1]!.apply(Opcode.collectPages, slot(0), []);
+  cluster.finishMoves();
+  expect(keyCounts(cluster)).toEqual([1, 0]);
+});
+
+test("large values that follow small ones are not all read at once", () => {
+  const cluster = movingA((filled) => {
+    filled.moveLimits.chunkBytes = 64 * 1024;
+    filled.direct(["mset", ...members(400, "{a}0").flatMap((key) => [key, "1"])]);
+    for (const key of members(600, "{a}1")) filled.direct(["set", key, "x".repeat(8_000)]);
+  });
+  const source = cluster.shards[1]!;
+  source.restart();
+  let most = 0;
+  while (cluster.messages[0]?.request.spec !== LOCK) {
+    const before = source.world.store!.stats.cacheMisses;
+    if (cluster.messages.length > 0) cluster.deliver();
+    most = Math.max(most, source.world.store!.stats.cacheMisses - before);
+    cluster.work();
+  }
+  expect(most).toBeLessThan(800);
+});
+
+test("one step of a scan does not pass over many large values", () => {
+  const cluster = new TestCluster(1);
+  const shard = cluster.shards[0]!;
+  for (const key of members(7, "{a}")) cluster.direct(["set", key, "x".repeat(1_000_000)]);
+  shard.restart();
+  const scan = new RangeScan(shard.world.store!, shard.keyspace, { from: 0, to: SLOT_COUNT - 1 }, 4_096);
+  shard.world.get((done) => scan.fill(4_096, done));
+  expect(scan.names.size).toBe(5);
+});
+
+test("writers of long keys are paused when the names of the changed rows take much memory", () => {
+  const cluster = movingA((filled) => {
+    Object.assign(filled.moveLimits, { pausingBacklog: 100, chunkRowsMax: 16 });
+    filled.direct(["mset", ...members(200, "{a}").flatMap((key) => [key, "0"])]);
+  });
+  cluster.settle(EXPORT_ROWS);
+  cluster.deliver();
+  for (const key of members(10, `{a}${"x".repeat(2_000)}`)) cluster.direct(["set", key, "1"]);
+  cluster.settle(LOCK);
+  expect(cluster.coordinator.transfer?.rows).toBeLessThan(200);
+  cluster.finishMoves();
+  expect(keyCounts(cluster)).toEqual([210, 0]);
+});
+
+/** Moves a slot while a client changes `perChunk` of its keys for each chunk, which takes 10 ms. Returns the pauses. */
+function pausesWithWriter(perChunk: number): number[] {
+  const keys = members(600, "{a}");
+  const cluster = movingA((filled) => {
+    Object.assign(filled.moveLimits, { chunkRowsMin: 4, chunkRowsMax: 4, handoverBacklog: 2 });
+    filled.direct(["mset", ...keys.flatMap((key) => [key, "0"])]);
+  });
+  const pauses: number[] = [];
+  let [written, lockedMs] = [0, 0];
+  while (cluster.coordinator.counts.movedSlots === 0) {
+    cluster.work();
+    const spec = cluster.messages[0]?.request.spec;
+    if (spec === undefined) continue;
+    if (spec === LOCK) lockedMs = cluster.clock.nowMs;
+    if (spec === FINISH) pauses.push(cluster.clock.nowMs - lockedMs);
+    cluster.deliver();
+    if (spec !== EXPORT_ROWS) continue;
+    cluster.clock.nowMs += 10;
+    cluster.direct(["mset", ...Array.from({ length: perChunk }, () => [keys[written++ % keys.length]!, "1"]).flat()]);
+  }
+  return pauses;
+}
+
+test("pauses stay short while they gain on the writers, and grow until the move ends if they do not", () => {
+  expect(Math.max(...pausesWithWriter(8))).toBe(100);
+  expect(Math.max(...pausesWithWriter(50))).toBeGreaterThan(100);
 });

@@ -1,6 +1,7 @@
 import { type GroupId, mark, type Slot, type SlotRange } from "../../base/index.ts";
-import type { SlotAssignment } from "../cluster/index.ts";
-import { layoutOf } from "../cluster/index.ts";
+import { decodeSlotStats, encodeLastSlot, SLOT_STATS } from "../../execution/state-machine/index.ts";
+import { layoutOf, type SlotAssignment } from "../cluster/index.ts";
+import { MOVE_LIMITS } from "../replica/index.ts";
 import type { SlotTable } from "./slot-table.ts";
 import type { Task } from "./tasks.ts";
 import { Transfer, type TransferServices } from "./transfer.ts";
@@ -56,8 +57,9 @@ export class Mover {
       this.publish();
       const job = this.#nextJob();
       if (job === undefined) continue;
-      this.transfer = new Transfer(this.#services, job, () => this.#isWanted(job));
-      const isDone = yield* this.transfer.run();
+      const limited = yield* this.#limitBytes(job);
+      this.transfer = limited && new Transfer(this.#services, limited, () => this.#isWanted(limited));
+      const isDone = this.transfer !== undefined && (yield* this.transfer.run());
       this.transfer = undefined;
       this.#idleAt = [];
       if (isDone) continue;
@@ -75,6 +77,22 @@ export class Mover {
     }
     const moves = (deps.map.current.reshard?.target ?? []).flatMap((wanted) => movesTo(wanted, shards.table));
     return moves.find(({ from, to }) => !shards.isDown(from) && !shards.isDown(to));
+  }
+
+  /** Shortens the range of a move to about `rangeBytes`. Returns undefined if the source does not tell its size. */
+  *#limitBytes(job: Job): Task<Job | undefined> {
+    const { deps, shards } = this.#services;
+    const { from, to } = job.range;
+    if (job.from === undefined || from === to) return job;
+    const call = { group: job.from, spec: SLOT_STATS, slot: from as Slot, args: [encodeLastSlot(to)] };
+    const stats = yield* shards.ask(call);
+    if (stats === undefined) return undefined;
+    let bytesLeft = (deps.moveLimits ?? MOVE_LIMITS).rangeBytes;
+    for (const [at, { diskBytes }] of decodeSlotStats(stats).entries()) {
+      bytesLeft -= diskBytes;
+      if (bytesLeft <= 0) return { ...job, range: { from, to: from + at } };
+    }
+    return job;
   }
 
   /** False once the operator has cancelled or changed the plan. */

@@ -7,6 +7,17 @@ import type { Env } from "../../env/index.ts";
  */
 export type Task<Result> = Generator<() => boolean, Result, void>;
 
+/** Runs a task up to its first wait, so that its messages are on their way. The caller must later run the result. */
+export function started<Result>(task: Task<Result>): Task<Result> {
+  const first = task.next();
+  function* rest(): Task<Result> {
+    if (first.done === true) return first.value;
+    if (!first.value()) yield first.value;
+    return yield* task;
+  }
+  return rest();
+}
+
 /** Runs a task that never ends. Dropping the runner ends it wherever it waits. */
 export class TaskRunner {
   readonly #env: Pick<Env, "requestIteration">;

@@ -14,13 +14,14 @@ import {
   NO_CHANGES,
   PREPARE,
   PREPARE_CODEC,
+  type ShardChanges,
   SLOT_REPORT_CODEC,
   TRANSFER_STEP_CODEC,
   VOTE_CODEC,
 } from "../../execution/state-machine/index.ts";
 import { MOVE_LIMITS, type MoveLimits } from "../replica/index.ts";
-import type { Participants } from "./participants.ts";
-import type { Task, TaskMutex } from "./tasks.ts";
+import type { Call, Participants } from "./participants.ts";
+import { started, type Task, type TaskMutex } from "./tasks.ts";
 import { type CoordinatorCounts, type CoordinatorDependencies } from "./types.ts";
 
 /** After the scan, the backlog must shrink by a tenth within this many chunks. Otherwise the writers are faster than the copy. */
@@ -28,7 +29,12 @@ const PROGRESS_CHUNKS = 8;
 /** The longest time for which the range is locked. */
 const PAUSE_MS_MAX = 3_200;
 
+/** After a pause, the next one waits at most this long for the requests that have queued up meanwhile. */
+const QUEUED_MS_MAX = 500;
+
 const NO_ROWS = CHANGES_CODEC.encode(NO_CHANGES);
+
+const isYes = (vote: Uint8Array | undefined): boolean => vote !== undefined && VOTE_CODEC.decode(vote).isYes;
 
 /** What a transfer needs of the coordinator. */
 export interface TransferServices {
@@ -37,6 +43,8 @@ export interface TransferServices {
   readonly shards: Participants;
   /** Only its holder may run a batch. */
   readonly mutex: TaskMutex;
+  /** The number of requests that wait for a batch. */
+  queuedRequests(): number;
   nextId(): BatchId;
   /** Commits a prepared batch that has no requests. */
   commit(id: BatchId, participants: readonly GroupId[]): Task<void>;
@@ -64,8 +72,11 @@ export class Transfer implements TransferProgress {
   readonly #id: BatchId;
   readonly #limits: MoveLimits;
   #chunk = 0;
-  /** The backlog that the last chunk has reported. */
-  #backlog = 0;
+  #latest: Pick<ExportedChunk, "exportId" | "isScanned" | "backlog"> | undefined;
+  /** A pause has not been enough, so the rate limit no longer applies: it would only make the pauses longer. */
+  #isBehind = false;
+  /** The import of the latest chunk. It runs while the source exports the next one. */
+  #importing: Task<boolean> | undefined;
   /** The rate limit allows the next chunk at this time. */
   #nextChunkMs = 0;
 
@@ -86,40 +97,71 @@ export class Transfer implements TransferProgress {
   /** Returns false if the transfer has failed or has been cancelled. */
   *run(): Task<boolean> {
     if (!(yield* this.#import(NO_ROWS, false))) return false;
-    if (this.from !== undefined) return yield* this.#move(this.from);
-    for (;;) {
-      const chunk = yield* this.#pacedStep();
-      if (chunk === undefined || chunk.isScanned) return chunk !== undefined;
+    if (this.from !== undefined) {
+      const hasMoved = yield* this.#move(this.from);
+      yield* this.#awaitImport();
+      return hasMoved;
     }
+    let chunk = yield* this.#pacedStep();
+    while (chunk?.isScanned === false) chunk = yield* this.#pacedStep();
+    return (yield* this.#awaitImport()) && chunk !== undefined;
   }
 
+  /** While the writers are faster than the copy, first the time between pauses shrinks, and then the pauses grow. */
   *#move(from: GroupId): Task<boolean> {
-    let pauseMs = this.#limits.pauseMsMin;
+    let [pauseMs, chunks] = [this.#limits.pauseMsMin, PROGRESS_CHUNKS];
     let afterLastPause = Number.POSITIVE_INFINITY;
     for (;;) {
-      if (!(yield* this.#copyWhileGaining(pauseMs > this.#limits.pauseMsMin ? 1 : PROGRESS_CHUNKS))) return false;
+      if (!(yield* this.#copyWhileGaining(chunks)) || !(yield* this.#awaitImport())) return false;
+      const rowsBefore = this.rows;
       const outcome = yield* this.#services.mutex.run(this.#pause(from, pauseMs));
       if (outcome !== "behind") return outcome === "handed over";
       mark("move: writers paused without a handover");
-      if (this.#backlog > 0.9 * afterLastPause) pauseMs = Math.min(PAUSE_MS_MAX, 2 * pauseMs);
-      afterLastPause = this.#backlog;
+      const { isScanned = false, backlog = 0 } = this.#latest ?? {};
+      const isGaining = afterLastPause - backlog > (this.rows - rowsBefore) / 4;
+      // During the scan, it is enough that the backlog stays at its limit.
+      if (!isGaining && (isScanned || backlog >= this.#limits.pausingBacklog)) {
+        if (chunks > 1) chunks = 1;
+        else pauseMs = Math.min(PAUSE_MS_MAX, 2 * pauseMs);
+      }
+      afterLastPause = backlog;
+      this.#isBehind = true;
+      if (!(yield* this.#copyWhileQueued())) return false;
     }
   }
 
   /** Copies while clients write, until the backlog is small or does not shrink within `chunks`. Returns false on a failure. */
   *#copyWhileGaining(chunks: number): Task<boolean> {
+    const { env } = this.#services.deps;
     let [reference, left] = [Number.POSITIVE_INFINITY, chunks];
     for (;;) {
       const chunk = yield* this.#pacedStep();
       if (chunk === undefined) return false;
-      const { isScanned, backlog } = chunk;
-      if (backlog >= this.#limits.pausingBacklog || (isScanned && backlog <= this.#limits.handoverBacklog)) return true;
+      const { isScanned, backlog, isCollecting } = chunk;
+      if (backlog >= this.#limits.pausingBacklog) return true;
       if (!isScanned) continue;
+      if (isCollecting) {
+        mark("move: handover waits for garbage collection");
+        const untilMs = env.monotonicMs() + TICK_MS;
+        if (backlog === 0) yield () => env.monotonicMs() >= untilMs;
+        continue;
+      }
+      if (backlog <= this.#limits.handoverBacklog) return true;
       if (backlog <= 0.9 * reference || backlog <= reference - chunks * chunk.rows * 0.25)
         [reference, left] = [backlog, chunks];
       else left -= 1;
       if (left <= 0) return true;
     }
+  }
+
+  /** Copies until the requests that a pause has held up have run, so that none has to wait for a second pause. */
+  *#copyWhileQueued(): Task<boolean> {
+    const { deps, counts, queuedRequests } = this.#services;
+    const [served, untilMs] = [counts.requests + queuedRequests(), deps.env.monotonicMs() + QUEUED_MS_MAX];
+    while (queuedRequests() > 0 && counts.requests < served && deps.env.monotonicMs() < untilMs) {
+      if ((yield* this.#pacedStep()) === undefined) return false;
+    }
+    return true;
   }
 
   /**
@@ -129,13 +171,13 @@ export class Transfer implements TransferProgress {
   *#pause(from: GroupId, pauseMs: number): Task<"handed over" | "behind" | "failed"> {
     const { deps, shards } = this.#services;
     yield* shards.refresh();
-    if (shards.isDown(from) || shards.isDown(this.to)) return "failed";
+    if (shards.isDown(from) || shards.isDown(this.to) || !this.#isWanted()) return "failed";
     const batch = this.#services.nextId();
     const lock = LOCK_CODEC.encode({ batch, keys: [], isWholeShard: false, listed: [], range: this.range });
     const [locked] = yield* shards.call([{ group: from, spec: LOCK, args: [lock] }]);
     const untilMs = deps.env.monotonicMs() + pauseMs;
     let chunk = locked && (yield* this.#step(true));
-    while (chunk !== undefined && chunk.handover === undefined && deps.env.monotonicMs() < untilMs) {
+    while (chunk !== undefined && !(chunk.isScanned && chunk.backlog === 0) && deps.env.monotonicMs() < untilMs) {
       chunk = yield* this.#step(true);
     }
     if (locked === undefined || chunk?.handover === undefined) {
@@ -149,14 +191,21 @@ export class Transfer implements TransferProgress {
     return isPrepared ? "handed over" : "failed";
   }
 
-  /** The destination takes the source's log time, so that no key that has expired there is alive again. */
+  /**
+   * The destination takes the source's log time, so that no key that has expired there is alive again. The last import is
+   * still in flight, which shortens the pause. If the prepare overtakes it, the destination votes no and is asked again.
+   */
   *#prepare(batch: BatchId, from: GroupId, { source, destination }: Handover, timeMs: number): Task<boolean> {
-    const common = { batch, timeMs, validUntilMs: Number.MAX_SAFE_INTEGER, reads: [] };
-    const votes = yield* this.#services.shards.call([
-      { group: from, spec: PREPARE, args: [PREPARE_CODEC.encode({ ...common, changes: source })] },
-      { group: this.to, spec: PREPARE, args: [PREPARE_CODEC.encode({ ...common, changes: destination })] },
-    ]);
-    return votes.every((vote) => vote !== undefined && VOTE_CODEC.decode(vote).isYes);
+    const { shards } = this.#services;
+    const callOf = (group: GroupId, changes: ShardChanges): Call => {
+      const prepare = { batch, timeMs, validUntilMs: Number.MAX_SAFE_INTEGER, reads: [], changes };
+      return { group, spec: PREPARE, args: [PREPARE_CODEC.encode(prepare)] };
+    };
+    const toDestination = callOf(this.to, destination);
+    const [ofSource, ofDestination] = yield* shards.call([callOf(from, source), toDestination]);
+    const isImported = yield* this.#awaitImport();
+    if (!isYes(ofSource) || ofDestination === undefined) return false;
+    return isYes(ofDestination) || (isImported && (yield* shards.call([toDestination])).every(isYes));
   }
 
   *#pacedStep(): Task<ExportedChunk | undefined> {
@@ -165,14 +214,14 @@ export class Transfer implements TransferProgress {
     if (!this.#isWanted()) return undefined;
     const startedMs = env.monotonicMs();
     const chunk = yield* this.#step(false);
-    const rate = map.current.reshard?.bytesPerSecond ?? Number.POSITIVE_INFINITY;
+    const rate = (this.#isBehind ? undefined : map.current.reshard?.bytesPerSecond) ?? Number.POSITIVE_INFINITY;
     // Waiting ends at a tick, so the schedule may lag by one without losing the time.
     this.#nextChunkMs =
       Math.max(this.#nextChunkMs, startedMs - TICK_MS) + (1_000 * (chunk?.changes.length ?? 0)) / rate;
     return chunk;
   }
 
-  /** Exports the next chunk and imports it. Returns undefined on a failure. */
+  /** Exports the next chunk and starts its import. Returns undefined on a failure. */
   *#step(isLocked: boolean): Task<ExportedChunk | undefined> {
     const { shards } = this.#services;
     this.#chunk += 1;
@@ -182,12 +231,21 @@ export class Transfer implements TransferProgress {
       args: [this.#describe(isLocked)],
     });
     const chunk = bytes && EXPORTED_CHUNK_CODEC.decode(bytes);
-    if (chunk === undefined || !(yield* this.#import(chunk.changes, chunk.isScanned))) return undefined;
+    if (chunk === undefined || chunk.exportId !== (this.#latest ?? chunk).exportId) return undefined;
+    if (!(yield* this.#awaitImport())) return undefined;
+    this.#importing = started(this.#import(chunk.changes, chunk.isScanned));
     this.rows += chunk.rows;
     this.bytes += chunk.changes.length;
-    this.#backlog = chunk.backlog;
+    this.#latest = chunk;
     if (this.from !== undefined) this.#services.counts.movedBytes += chunk.changes.length;
     return chunk;
+  }
+
+  /** Returns false if the import in flight fails. */
+  *#awaitImport(): Task<boolean> {
+    const importing = this.#importing;
+    this.#importing = undefined;
+    return importing === undefined || (yield* importing);
   }
 
   *#import(changes: Uint8Array, isFinal: boolean): Task<boolean> {

@@ -1,9 +1,13 @@
 /** The sizes and thresholds of moving slots. The *backlog* is the number of rows that have changed since they were copied. */
 export interface MoveLimits {
+  /** A range ends with the slot that reaches this size, because a failed transfer starts again. */
+  readonly rangeBytes: number;
+  /** A handover reads the garbage collection queues while the range is locked, so it waits until they are this short. */
+  readonly gcItemsMax: number;
   /** A chunk ends with the row that reaches this size, or after `chunkRowsMax` rows. */
   readonly chunkBytes: number;
   readonly chunkRowsMax: number;
-  /** The size of rows is unknown at first, so the first chunk has few. */
+  /** The source fetches as many rows as would have filled the previous chunk, but at least this many. */
   readonly chunkRowsMin: number;
   /** The names that one step of a scan reads. */
   readonly scanStepRows: number;
@@ -18,9 +22,12 @@ export interface MoveLimits {
 }
 
 export const MOVE_LIMITS: MoveLimits = {
+  // Released clients open new sessions after each handover. At the default rate, this is about one in 30 s.
+  rangeBytes: 1024 * 1024 * 1024,
+  gcItemsMax: 16_384,
   chunkBytes: 1024 * 1024,
-  chunkRowsMax: 2_048,
-  chunkRowsMin: 16,
+  chunkRowsMax: 4_096,
+  chunkRowsMin: 4,
   scanStepRows: 4_096,
   handoverBacklog: 256,
   interleavingBacklog: 65_536,

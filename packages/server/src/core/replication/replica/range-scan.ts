@@ -10,6 +10,9 @@ import {
 import { PAGE_NAME_BYTES } from "../../execution/state-machine/index.ts";
 import type { KeyCursor, Keyspace, RowNeed, Store } from "../../storage/store/index.ts";
 
+/** The engine serves no other read during a step of a scan. */
+const STEP_BYTES_MAX = 4 * 1024 * 1024;
+
 /** Names a key's row or a page: one character for the database and the kind, one for the slot, and then the name. */
 export type RowName = string;
 
@@ -52,26 +55,29 @@ export class RangeScan {
     return this.#part === 2 * DATABASES && this.names.size === 0;
   }
 
-  /** Reads on until there are names or the scan is over. `done` gets false if the keyspace has been dropped. */
-  fill(done: (isReadable: boolean) => void): void {
-    if (this.names.size > 0 || this.isOver) return done(true);
+  /**
+   * Reads on unless there are `wanted` names, but at most one full step. Afterwards there are names, or the scan is over.
+   * `done` gets false if the keyspace has been dropped.
+   */
+  fill(wanted: number, done: (isReadable: boolean) => void): void {
+    if (this.names.size >= wanted || this.#part === 2 * DATABASES) return done(true);
     if (!this.#store.keyspaces.includes(this.#keyspace)) return done(false);
     const [number, ofPages] = [this.#part >> 1, this.#part % 2 === 1];
     const database = this.#keyspace.database(number);
     if (database === undefined) {
       this.#part += 1;
-      return this.fill(done);
+      return this.fill(wanted, done);
     }
     const after = this.#after ?? { slot: toSlot(this.#range.from), key: undefined };
     const range = { after, toSlot: toSlot(this.#range.to), keysMax: this.#stepRows, withExpiries: false, ofPages };
-    this.#store.keys(database, range, (page) => {
+    this.#store.keys(database, { ...range, valueBytesMax: STEP_BYTES_MAX }, (page) => {
       if (page === undefined) return done(false);
       for (const { slot, key } of page.keys) {
         if (!ofPages || isMovedPage(key.length)) this.names.add(nameOf(inDatabase(number, slot), key, ofPages));
       }
       this.#after = page.complete ? undefined : page.upTo;
       if (page.complete) this.#part += 1;
-      this.fill(done);
+      this.fill(page.complete ? wanted : 1, done);
     });
   }
 }

@@ -15,15 +15,24 @@ import {
   type ValueChange,
   valueIdOfPage,
 } from "../../execution/state-machine/index.ts";
-import { type Keyspace, NEVER_MS, newRow, type RowNeed, type RowObserver } from "../../storage/store/index.ts";
+import {
+  type Keyspace,
+  NEVER_MS,
+  newRow,
+  type Pins,
+  type RowNeed,
+  type RowObserver,
+} from "../../storage/store/index.ts";
 import { MOVE_LIMITS, type MoveLimits } from "./move-limits.ts";
 import { isMovedPage, nameOf, needOf, RangeScan, type RowName, slotForClients } from "./range-scan.ts";
 import type { NodeServices } from "./types.ts";
 
-/** The export fails at this backlog, which takes about 200 MiB. The coordinator slows the writers down long before. */
+/** The export fails at this backlog, which takes 200 to 400 MiB. The coordinator slows the writers down long before. */
 const BACKLOG_MAX = 2_000_000;
-/** A handover reads the garbage collection queues while the range is locked, so it waits until they are this short. */
-const GC_ITEMS_MAX = 16_384;
+/** If names are longer than this on average, the backlog counts their bytes in these units, because they take the memory. */
+const NAME_BYTES_PER_ROW = 128;
+/** The rows of one fetch. The cache misses of clients get their turn between two fetches. */
+const FETCH_ROWS_MAX = 256;
 /** An export that has not been asked for a chunk for this long stops tracking changes. */
 const EXPORT_IDLE_MS = 60_000;
 
@@ -47,6 +56,7 @@ interface Exporter {
 export class SlotExport implements RowObserver {
   readonly transfer: BatchId;
   usedMs = 0;
+  readonly #id: number;
   readonly #step: TransferStep;
   readonly #replica: Exporter;
   readonly #machine: StateMachine;
@@ -56,6 +66,7 @@ export class SlotExport implements RowObserver {
   readonly #scan: RangeScan;
   readonly #env: Pick<Env, "latin1">;
   readonly #changed: Set<RowName> = new Set();
+  #changedBytes = 0;
   #isBroken = false;
   readonly #limits: MoveLimits;
   #rowsPerChunk: number;
@@ -67,8 +78,9 @@ export class SlotExport implements RowObserver {
   constructor(node: ExportingNode, replica: Exporter, source: SlotSource, step: TransferStep) {
     const { env, store, moveLimits = MOVE_LIMITS } = node;
     this.#limits = moveLimits;
-    this.#rowsPerChunk = moveLimits.chunkRowsMin;
+    this.#rowsPerChunk = moveLimits.chunkRowsMax;
     this.transfer = step.transfer;
+    this.#id = env.random32() >>> 0;
     this.#env = env;
     this.#step = step;
     this.#replica = replica;
@@ -83,7 +95,14 @@ export class SlotExport implements RowObserver {
 
   changed(slot: Slot, name: Uint8Array, isPage: boolean): void {
     if (!isInRange(this.#step.range, slot) || (isPage && !isMovedPage(name.length))) return;
-    if (this.#changed.add(nameOf(slot, this.#env.latin1(name), isPage)).size > BACKLOG_MAX) this.close();
+    const rowName = nameOf(slot, this.#env.latin1(name), isPage);
+    const { size } = this.#changed;
+    if (this.#changed.add(rowName).size > size) this.#changedBytes += rowName.length;
+    if (this.#backlog > BACKLOG_MAX) this.close();
+  }
+
+  get #backlog(): number {
+    return Math.max(this.#changed.size, Math.floor(this.#changedBytes / NAME_BYTES_PER_ROW));
   }
 
   cleared(): void {
@@ -112,7 +131,9 @@ export class SlotExport implements RowObserver {
     this.#chunk = step.chunk;
     this.#reply = undefined;
     if (!this.#isValid) return this.#answer(NOT_EXPORTING);
-    this.#scan.fill((isReadable) => (isReadable ? this.#produce(step) : this.#answer(NOT_EXPORTING)));
+    this.#scan.fill(this.#rowsPerChunk, (isReadable) =>
+      isReadable ? this.#produce(step) : this.#answer(NOT_EXPORTING),
+    );
   }
 
   #answer(reply: Reply): void {
@@ -120,19 +141,29 @@ export class SlotExport implements RowObserver {
     for (const done of this.#waiters.splice(0)) done(reply);
   }
 
-  /** Runs `then` with the rows in memory, unless they change again meanwhile. */
-  #fetch(needs: readonly RowNeed[], then: () => void): void {
-    if (!this.#isValid) return this.#answer(NOT_EXPORTING);
-    this.#keyspace.fetch(needs, (pins) => {
-      then();
-      pins.release();
-    });
+  /** Runs `then` with the rows in memory, unless they change again meanwhile or come after about `bytes` of values. */
+  #fetch(needs: readonly RowNeed[], bytes: number, then: () => void): void {
+    const budget = { bytesLeft: bytes };
+    const held: Pins[] = [];
+    const fetchFrom = (first: number): void => {
+      if (this.#isValid && first < needs.length && budget.bytesLeft > 0) {
+        const done = (pins: Pins): void => {
+          held.push(pins);
+          fetchFrom(first + FETCH_ROWS_MAX);
+        };
+        return this.#keyspace.fetch(needs.slice(first, first + FETCH_ROWS_MAX), done, "now", budget);
+      }
+      if (this.#isValid) then();
+      else this.#answer(NOT_EXPORTING);
+      for (const pins of held) pins.release();
+    };
+    fetchFrom(0);
   }
 
   #produce(step: TransferStep, isFetched = false): void {
     if (!this.#isValid) return this.#answer(NOT_EXPORTING);
     const { chunkBytes, chunkRowsMin, chunkRowsMax, interleavingBacklog } = this.#limits;
-    const takesChanged = this.#scan.isOver || (this.#changed.size >= interleavingBacklog && step.chunk % 2 === 0);
+    const takesChanged = this.#scan.isOver || (this.#backlog >= interleavingBacklog && step.chunk % 2 === 0);
     const names = takesChanged ? this.#changed : this.#scan.names;
     const chunk = new ChunkBuilder(this.#keyspace, this.#numbers, step.isCleanup);
     const taken: RowName[] = [];
@@ -144,22 +175,24 @@ export class SlotExport implements RowObserver {
       else missing.push(need);
     }
     if (missing.length > 0 && (!isFetched || taken.length === 0))
-      return this.#fetch(missing, () => this.#produce(step, true));
+      return this.#fetch(missing, chunkBytes, () => this.#produce(step, true));
     for (const name of taken) names.delete(name);
+    if (takesChanged) for (const { length } of taken) this.#changedBytes -= length;
     const fitting = Math.ceil((taken.length * chunkBytes) / Math.max(1, chunk.bytes));
-    if (taken.length > 0)
-      this.#rowsPerChunk = Math.max(chunkRowsMin, Math.min(chunkRowsMax, 4 * this.#rowsPerChunk, fitting));
+    if (taken.length > 0) this.#rowsPerChunk = Math.max(chunkRowsMin, Math.min(chunkRowsMax, fitting));
     this.#complete(step, chunk.encode(), taken.length);
   }
 
   #complete(step: TransferStep, changes: Uint8Array, rows: number): void {
     const isScanned = this.#scan.isOver;
-    const gcBacklog = step.isCleanup || this.#source.gcItemCount <= GC_ITEMS_MAX ? 0 : this.#source.gcItemCount;
-    const backlog = this.#changed.size + gcBacklog;
+    const backlog = this.#backlog;
+    const isCollecting = this.#source.gcItemCount > this.#limits.gcItemsMax;
     let handover: Handover | RowNeed[] | undefined;
-    if (step.isFinal && isScanned && backlog === 0 && this.#isValid) handover = this.#source.handoverOf(step);
-    if (Array.isArray(handover)) return this.#fetch(handover, () => this.#complete(step, changes, rows));
-    this.#answer(bulk(EXPORTED_CHUNK_CODEC.encode({ changes, rows, isScanned, backlog, handover })));
+    if (step.isFinal && isScanned && backlog === 0 && !isCollecting) handover = this.#source.handoverOf(step);
+    if (Array.isArray(handover))
+      return this.#fetch(handover, Number.POSITIVE_INFINITY, () => this.#complete(step, changes, rows));
+    const chunk = { exportId: this.#id, changes, rows, isScanned, backlog, isCollecting, handover };
+    this.#answer(bulk(EXPORTED_CHUNK_CODEC.encode(chunk)));
   }
 }
 

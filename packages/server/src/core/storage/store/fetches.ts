@@ -8,7 +8,7 @@ import type { MemoryDatabase } from "./memory-database.ts";
 import type { Block } from "./rows/arena.ts";
 import type { KeyIndex } from "./rows/key-index.ts";
 import { ABSENT, type Rows } from "./rows/rows.ts";
-import type { FetchUrgency, Pins, RowNeed, RowWait } from "./types.ts";
+import type { FetchBudget, FetchUrgency, Pins, RowNeed, RowWait } from "./types.ts";
 
 /**
  * The maximum number of keys in one engine read. Each read costs two messages between threads and one event-loop
@@ -34,6 +34,7 @@ class Fetch implements Pins {
   readonly blocks: Block[] = [];
   /** The number of this fetch's row requests that are not complete. */
   waiting = 0;
+  budget: FetchBudget | undefined = undefined;
   #released = false;
 
   constructor(fetches: Fetches, number: number, lifecycle: Lifecycle, done: (pins: Pins) => void) {
@@ -139,7 +140,7 @@ interface EngineRead {
  *
  * Memory use is bounded, whatever is requested:
  * - A large value is discarded on arrival if only its head is needed.
- * - A caller that needs many values fetches their heads first, and so knows their total size.
+ * - A caller that needs many values fetches their heads first, and so knows their total size, or gives a budget.
  * - An engine read stops after the value with which it reaches `readBytes`.
  * - When the cache exceeds its limit by `bytesOverMax` and eviction can free nothing more, only the oldest fetch with
  *   urgency `now` proceeds, until its command has run and released the pins. Background fetches and prefetches wait. A
@@ -187,9 +188,16 @@ export class Fetches {
     this.#readBytes = limits.readBytes;
   }
 
-  add(keyspace: FetchSource, needs: readonly RowNeed[], done: (pins: Pins) => void, urgency: FetchUrgency): void {
+  add(
+    keyspace: FetchSource,
+    needs: readonly RowNeed[],
+    done: (pins: Pins) => void,
+    urgency: FetchUrgency,
+    budget?: FetchBudget,
+  ): void {
     this.#fetches += 1;
     const fetch = new Fetch(this, this.#fetches, keyspace.lifecycle, done);
+    fetch.budget = budget;
     for (const need of needs) {
       const database = keyspace.databases.forRead(need.slot);
       // A database that was never written has no keys.
@@ -300,7 +308,7 @@ export class Fetches {
       if (request.started) continue;
       request.started = true;
       // The row may have been written since it was requested.
-      if (this.#isResident(request)) this.#complete(request, this.#ready);
+      if (this.#isResident(request) || request.fetches.every(hasUsedBudget)) this.#complete(request, this.#ready);
       else requests.push(request);
     }
     return requests;
@@ -371,6 +379,7 @@ export class Fetches {
   #load(request: RowRequest, key: Uint8Array, value: Uint8Array | null | undefined, damage: string | undefined): void {
     const { keyIndex, slot, database, withValue } = request;
     if (keyIndex.dropped) return;
+    for (const { budget } of request.fetches) if (budget !== undefined) budget.bytesLeft -= value?.length ?? 0;
     const row = value === undefined || value === null ? undefined : this.#codec.readRow(key, value);
     if (row === undefined && value !== undefined) {
       const what = `Group ${database.group}, slot ${slot}, key ${JSON.stringify(request.key)} (keyspace ${database.id})`;
@@ -383,6 +392,8 @@ export class Fetches {
     if (!this.#rows.load(keyIndex, slot, row ?? null, withValue)) mark("store: row changed while it was fetched");
   }
 }
+
+const hasUsedBudget = ({ budget }: Fetch): boolean => budget !== undefined && budget.bytesLeft <= 0;
 
 const keyIndexFor = (database: MemoryDatabase, { isPage }: RowNeed): KeyIndex =>
   isPage === true ? database.pageIndex : database.keyIndex;

@@ -72,7 +72,7 @@ export class KeyPages {
 
   #start(request: PageRequest): void {
     const { lifecycle, database, range, done } = request;
-    const { after, toSlot, keysMax, withExpiries } = range;
+    const { after, toSlot, keysMax, withExpiries, valueBytesMax } = range;
     const { id } = database;
     const { corruptionCount } = lifecycle;
     const [offset, rowClass] = placementOf(range);
@@ -85,7 +85,8 @@ export class KeyPages {
     const to = last === undefined ? end : successor(keyOf(start, last));
     const snapshot = this.#engine.snapshot();
     this.#reading += 1;
-    const limits = { rowsMax: keysMax, bytesMax: KEY_PAGE_BYTES, values: withExpiries };
+    const values = withExpiries || valueBytesMax !== undefined;
+    const limits = { rowsMax: keysMax, bytesMax: valueBytesMax ?? KEY_PAGE_BYTES, values };
     snapshot.range({ from, to, ...limits }, (result) => {
       snapshot.close();
       this.#reading -= 1;

@@ -20,6 +20,7 @@ import type { KeyIndex } from "./rows/key-index.ts";
 import type { Rows } from "./rows/rows.ts";
 import { SystemRows } from "./system-rows.ts";
 import {
+  type FetchBudget,
   type FetchUrgency,
   type Keyspace,
   type KeyspaceOwner,
@@ -134,9 +135,14 @@ export class MemoryKeyspace implements Keyspace {
     this.#rows.prefetcher.run();
   }
 
-  fetch(needs: readonly RowNeed[], done: (pins: Pins) => void, urgency: FetchUrgency = "now"): void {
+  fetch(
+    needs: readonly RowNeed[],
+    done: (pins: Pins) => void,
+    urgency: FetchUrgency = "now",
+    budget?: FetchBudget,
+  ): void {
     assert(this.lifecycle.state !== "dropped", "a dropped keyspace is not read");
-    this.#fetches.add(this, needs, done, urgency);
+    this.#fetches.add(this, needs, done, urgency, budget);
   }
 
   // --- writing

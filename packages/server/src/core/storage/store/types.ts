@@ -101,6 +101,8 @@ export interface KeyRange {
   readonly withExpiries: boolean;
   /** Reads the names of B+tree pages instead of keys. */
   readonly ofPages?: boolean;
+  /** Ends the page after values of this size. The engine passes over the values even if only the keys are wanted. */
+  readonly valueBytesMax?: number;
 }
 
 export interface FoundKey extends RowKey {
@@ -120,6 +122,11 @@ export interface KeyPage {
 /** Keeps fetched rows in memory. Call `release` once the entry or read that needs the rows has run. */
 export interface Pins {
   release(): void;
+}
+
+/** Limits a fetch of rows whose sizes are unknown. The fetch subtracts the bytes that it reads. */
+export interface FetchBudget {
+  bytesLeft: number;
 }
 
 /** Decides whether a look-up may block until its row has been read from the engine. */
@@ -261,9 +268,10 @@ export interface Keyspace {
    * with `now` once it is needed.
    *
    * The pins do not cover a row that is overwritten meanwhile, nor a key's absence while the key index is full. The
-   * caller must check its rows after `done`, and fetch again if one is missing.
+   * caller must check its rows after `done`, and fetch again if one is missing. Once `budget` is used up, the fetch
+   * starts no further engine read.
    */
-  fetch(needs: readonly RowNeed[], done: (pins: Pins) => void, urgency?: FetchUrgency): void;
+  fetch(needs: readonly RowNeed[], done: (pins: Pins) => void, urgency?: FetchUrgency, budget?: FetchBudget): void;
   /**
    * Until this is called with undefined, which must happen in the same event, `get`, `head`, `expiryOf` and `page` read
    * a missing row from the engine while `wait` allows it. Such rows are not pinned. A keyspace whose rows come from

@@ -7,6 +7,7 @@ import {
   CLIENT_SESSION_CLOSE,
   CLIENT_SESSION_OPEN,
   decodeSessionNumber,
+  sessionIdOfBase,
 } from "../../../core/execution/state-machine/index.ts";
 import type { Request } from "../../../core/node/index.ts";
 import { Connections } from "../../../core/service/connection/index.ts";
@@ -176,7 +177,9 @@ test("a session works on a shard that gets slots, whether it was opened before o
   for (const session of [before, during]) {
     await world.client.call("Delete", { key: FIRST, once: { session, number: 1, done_below: 1 } });
   }
-  expect(world.writes.map(({ origin }) => origin?.session)).toEqual([101, 104]);
+  expect(world.opened.map(({ shard }) => shard)).toEqual([1, 2, 3, 1, 2, 3, 4]);
+  const bases = [0, 3].map((at) => decodeSessionNumber(world.opened[at]!.args[0]!));
+  expect(world.writes.map(({ origin }) => origin?.session)).toEqual(bases.map(sessionIdOfBase));
 });
 
 test("invalid session tokens and sequence numbers are rejected", async () => {

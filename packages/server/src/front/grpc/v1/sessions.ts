@@ -5,7 +5,9 @@ import {
   CLIENT_SESSION_OPEN,
   type CommandOrigin,
   encodeSessionNumber,
+  RANDOM_BASE_MIN,
   SESSION_ERROR,
+  sessionIdOfBase,
 } from "../../../core/execution/state-machine/index.ts";
 import type { NodeApi } from "../../../core/node/index.ts";
 import { sendToShards, shardsOf, slotsFor } from "../../../core/service/keyspace/index.ts";
@@ -34,8 +36,8 @@ export function originOf(once: Once | null): Command["originIn"] {
     if (token === undefined) return NO_SESSION;
     const [number, below] = [Number(once.number), Number(once.done_below)];
     if (below < 1 || below > number || number > NUMBER_MAX || number - below >= CLIENT_SESSION_WINDOW) return NO_NUMBER;
-    // A shard that has got slots since finds the session by its base, whatever the id.
-    const session = token.in(shard) ?? (haveSlotsMoved ? [...token.sessions()][0]?.[1] : undefined);
+    // The token lacks the ids of newer shards, and of sessions that a shard has adopted.
+    const session = haveSlotsMoved && token.base >= RANDOM_BASE_MIN ? sessionIdOfBase(token.base) : token.in(shard);
     if (session === undefined) {
       const text = `shard ${shard} could not be reached when the session was opened; nothing was done, open a new session`;
       return errorReply(SESSION_ERROR.unknown, text);

@@ -167,8 +167,8 @@ export class ParticipantFeature implements ShardFeature<Operation>, CommandGuard
   }
 
   answeredWrites({ changes }: Prepare): AnsweredWrite[] {
-    return changes.replies.flatMap(({ origin }, index) => {
-      const reply = this.#sessions.admitForClient(origin);
+    return changes.replies.flatMap((write, index) => {
+      const reply = this.#sessions.admitForClient(write);
       return reply === undefined ? [] : [{ index, reply }];
     });
   }

@@ -1,4 +1,4 @@
-import { assert, LEVEL_3, utf8 } from "../../../base/index.ts";
+import { assert, LEVEL_3, type Slot, type SlotRange, utf8 } from "../../../base/index.ts";
 import { LARGE_REPLY_LIMITS, type LargeReplyLimits } from "../../admission/index.ts";
 import { errorReply, integer, needsCoordinator, OK, type Reply, replyBytes } from "../../commands/index.ts";
 import { PLACES } from "../applied.ts";
@@ -60,8 +60,10 @@ export class SessionFeature implements ShardFeature<Operation>, CommandGuard {
   readonly operations: ShardFeature<Operation>["operations"] = {
     sessionOpen: ({ args: [base] }, place) => {
       assert(this.#state.applied.commandsApplied < PLACES, "an entry has fewer commands than places");
-      if (base !== undefined) return this.#ofClients.open(place, decodeSessionNumber(base));
-      this.#ofNodes.open(place, this.#state.context.nowMs);
+      const { nowMs } = this.#state.context;
+      const openedMs = this.#level.current >= LEVEL_3 ? nowMs : 0;
+      if (base !== undefined) return this.#ofClients.open(place, decodeSessionNumber(base), openedMs);
+      this.#ofNodes.open(place, nowMs);
       return integer(place);
     },
     sessionClose: ({ args }) => {
@@ -95,18 +97,18 @@ export class SessionFeature implements ShardFeature<Operation>, CommandGuard {
   }
 
   before(command: CommandView): Reply | undefined {
-    return command.session === NO_SESSION ? undefined : this.#admit(command, this.#isOfClient(command));
+    return command.session === NO_SESSION ? undefined : this.#admit(command, command.slot, this.#isOfClient(command));
   }
 
   #idOf({ session, sequence }: CommandOrigin, isOfClient: boolean): number {
-    return isOfClient && this.#state.ownership.hasMoved ? this.#ofClients.resolve(session, sequence) : session;
+    return isOfClient && this.#level.current >= LEVEL_3 ? this.#ofClients.resolve(session, sequence) : session;
   }
 
-  #admit(origin: CommandOrigin, isOfClient: boolean): Reply | undefined {
+  #admit(origin: CommandOrigin, slot: Slot, isOfClient: boolean): Reply | undefined {
     const { sequence, ackedBelow } = origin;
     const session = this.#idOf(origin, isOfClient);
     const reply = isOfClient
-      ? this.#ofClients.admit(session, sequence, ackedBelow)
+      ? this.#ofClients.admit(session, sequence, ackedBelow, slot)
       : this.#ofNodes.admit(session, sequence, ackedBelow, this.#state.context.nowMs);
     if (this.#kept.size === 0) return reply;
     const isUnknown = reply?.type === "error" && reply.kind === SESSION_ERROR.unknown;
@@ -153,16 +155,16 @@ export class SessionFeature implements ShardFeature<Operation>, CommandGuard {
     this.#ofNodes.record(session, sequence, ackedBelow, slot, stored, this.#state.context.nowMs);
   }
 
-  admitForClient(origin: CommandOrigin): Reply | undefined {
-    return this.#admit(origin, true);
+  admitForClient({ origin, slot }: SessionReply): Reply | undefined {
+    return this.#admit(origin, slot, true);
   }
 
   clientSessionRows(): Uint8Array[] {
     return this.#ofClients.rows();
   }
 
-  adoptClientSessions(rows: readonly Uint8Array[]): void {
-    for (const row of rows) this.#ofClients.adopt(row);
+  adoptClientSessions(rows: readonly Uint8Array[], range: SlotRange): void {
+    this.#ofClients.adopt(rows, range, this.#state.context.nowMs);
   }
 
   recordForClient({ origin, reply }: SessionReply): void {

@@ -6,7 +6,7 @@ import type { CommandView } from "../entry.ts";
 import type { CommandGuard, ShardFeature, SystemRowWriter } from "../feature.ts";
 import { CHANGES_CODEC, type Handover } from "../moves/export-format.ts";
 import { SLOT_REPORT_CODEC, TRANSFER_STEP_CODEC, type TransferStep } from "../moves/format.ts";
-import type { SlotOwnership } from "../moves/ownership.ts";
+import type { Import, SlotOwnership } from "../moves/ownership.ts";
 import { SEAL_CODEC, Seal } from "../moves/seal.ts";
 import { type SlotSource } from "../moves/source.ts";
 import { isClientCommand } from "../opcodes.ts";
@@ -125,11 +125,13 @@ export class SlotMoveFeature implements ShardFeature<Operation>, CommandGuard, S
       this.ownership.release(release.range);
       for (const [database, number] of release.gcItems) context.pages.emptyGcItem(database, number);
     } else if (acquisition !== undefined) {
+      // The shard has voted for the handover, and has refused all imports since.
+      const { range } = this.ownership.import as Import;
       this.ownership.acquire(acquisition.slots);
       context.pages.adoptCounters(acquisition);
       // The slots may have been here before, and their keys may have been deleted elsewhere since.
       context.history?.flushed();
-      this.#sessions.adoptClientSessions(acquisition.sessions);
+      this.#sessions.adoptClientSessions(acquisition.sessions, range);
     } else return;
     mark("move: slots handed over");
     counts.recount();

@@ -2,7 +2,7 @@ import { ByteReader, ByteWriter, hashSlotOf, SLOT_COUNT, type Slot, type SlotRan
 import { type BatchId, NO_BATCH, readBatchId, readFlag, writeBatchId, writeFlag } from "../two-phase/wire.ts";
 import { type OwnedRange, readRange, readSlotReport, type SlotReport, writeRange, writeSlotReport } from "./format.ts";
 
-const ROW = "slots";
+export const SLOTS_ROW = "slots";
 
 /** The transfer whose chunks a shard accepts. */
 export interface Import {
@@ -49,7 +49,7 @@ export class SlotOwnership {
   ) {
     this.#ownsAtFirst = ownsAtFirst;
     this.#firstSeeds = firstSeeds;
-    const bytes = row(ROW);
+    const bytes = row(SLOTS_ROW);
     if (bytes === undefined) return;
     const input = new ByteReader(bytes);
     this.#report = readSlotReport(input);
@@ -162,7 +162,7 @@ export class SlotOwnership {
       writeRange(out, this.import.range);
       out.u64(this.import.chunks);
     }
-    put(ROW, out.copy());
+    put(SLOTS_ROW, out.copy());
   }
 }
 

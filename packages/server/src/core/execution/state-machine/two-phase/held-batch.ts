@@ -113,10 +113,9 @@ export class HeldBatch implements LockCheck {
     return this.blocksKey(this.#databases.storedSlotOf(slot), key);
   }
 
-  /** Whether the batch is going to take this number of a client's session. */
-  hasSequence({ session, sequence }: Pick<CommandOrigin, "session" | "sequence">): boolean {
-    const replies = this.prepared?.changes.replies ?? [];
-    return replies.some(({ origin }) => origin.session === session && origin.sequence === sequence);
+  /** Whether the batch may be going to take this number. The session's id is ignored, because a move gives it several. */
+  hasSequence({ sequence }: Pick<CommandOrigin, "sequence">): boolean {
+    return this.prepared?.changes.replies.some(({ origin }) => origin.sequence === sequence) === true;
   }
 
   /** `lock` is the decoded form of `bytes`, which this object keeps. */

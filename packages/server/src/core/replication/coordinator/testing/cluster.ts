@@ -26,9 +26,10 @@ import {
   EXPORT_ROWS,
   FETCH,
   Opcode,
+  SLOT_STATS,
 } from "../../../execution/state-machine/index.ts";
 import { type ClusterMap, editMap, layoutOf, type MapEdit, type SlotAssignment } from "../../cluster/index.ts";
-import type { Request, Rerouted } from "../../replica/index.ts";
+import { MOVE_LIMITS, type MoveLimits, type Request, type Rerouted } from "../../replica/index.ts";
 import { Coordinator } from "../coordinator.ts";
 import type { CoordinatorDependencies } from "../types.ts";
 import { TestShard } from "./shard.ts";
@@ -77,6 +78,8 @@ export class TestCluster {
   readonly own: TestShard;
   readonly coordinator: Coordinator;
   map: ClusterMap;
+  /** A test may change these before slots move. */
+  readonly moveLimits: { -readonly [Name in keyof MoveLimits]: number } = { ...MOVE_LIMITS };
   /** The messages in flight, with the decision's proposal. */
   readonly messages: { readonly group: GroupId; readonly request: Request }[] = [];
   /** These shards answer every message with the error. */
@@ -96,7 +99,7 @@ export class TestCluster {
     }));
     this.map = { version: 0, shards, slotlessShards: [], coordinator: count + 1 } as unknown as ClusterMap;
     const currentMap = (): ClusterMap => this.map;
-    this.shards = groups.map((group) => new TestShard(group, firstOwnerOf, this.clock, seedOf(group)));
+    this.shards = groups.map((group) => new TestShard(group, firstOwnerOf, this.clock, seedOf(group), this.moveLimits));
     const own = new TestShard(groupId(count + 1), ONE_SHARD, this.clock, 1);
     this.own = own;
     const send = (group: GroupId, request: Request): void => void this.messages.push({ group, request });
@@ -134,6 +137,7 @@ export class TestCluster {
       busy: this.busy,
       commandLimits: COMMAND_LIMITS,
       batchBytesMax,
+      moveLimits: this.moveLimits,
       warnings: { log: () => undefined },
     } as unknown as CoordinatorDependencies);
     this.settle();
@@ -184,6 +188,7 @@ export class TestCluster {
     const { spec, args } = request;
     const failure = this.failures.get(group)?.(spec);
     if (failure !== undefined) return request.complete(errorReply(failure, "injected"));
+    if (spec === SLOT_STATS) return request.complete(shard.slotStats(request.slot, args));
     if (spec === EXPORT_ROWS) return request.complete(shard.exportRows(args));
     request.complete(
       spec === FETCH ? (shard.read(spec, slot(0), args) as Reply) : shard.apply(spec.opcode, slot(0), args),

@@ -4,6 +4,7 @@ import { type CommandSpec, commandByOpcode, type Reply, type ShardOf } from "../
 import { testEngine } from "../../../execution/scripting/testing/engine.ts";
 import {
   type CommandOrigin,
+  decodeLastSlot,
   EntryEncoder,
   encodeLevel,
   initialSystemRows,
@@ -15,11 +16,15 @@ import { EntryKind } from "../../../raft/index.ts";
 import type { Keyspace, Pins } from "../../../storage/store/index.ts";
 import { keyClass, keyspaceStart, RowClass } from "../../../storage/store/layout.ts";
 import { World } from "../../../storage/store/testing/world.ts";
+import { MOVE_LIMITS, type MoveLimits, SlotLoad } from "../../replica/index.ts";
 import { SlotExports } from "../../replica/slot-export.ts";
+import { readSlotStats } from "../../replica/slot-stats.ts";
 
 const CACHE_BYTES = 8 * 1024 * 1024;
 /** A block of this size holds a row with the longest key. */
 const BLOCK_WORDS = 8_192;
+
+let draws = 0;
 
 /** A shard's state machine on a store of its own, without Raft. Every command is an entry. */
 export class TestShard {
@@ -27,12 +32,20 @@ export class TestShard {
   world: World = new World();
   machine!: ShardStateMachine;
   term = 1;
+  readonly #moveLimits: MoveLimits;
   #keyspace!: Keyspace;
   #exports!: SlotExports;
   readonly #shardOf: ShardOf;
   readonly #clock: { readonly nowMs: number };
 
-  constructor(group: GroupId, shardOf: ShardOf, clock: { readonly nowMs: number }, seed: number) {
+  constructor(
+    group: GroupId,
+    shardOf: ShardOf,
+    clock: { readonly nowMs: number },
+    seed: number,
+    moveLimits: MoveLimits = MOVE_LIMITS,
+  ) {
+    this.#moveLimits = moveLimits;
     this.group = group;
     this.#shardOf = shardOf;
     this.#clock = clock;
@@ -51,7 +64,7 @@ export class TestShard {
     const machine = new ShardStateMachine(this.world.env, keyspace, commandByOpcode, undefined, {}, scripts);
     this.#keyspace = keyspace;
     this.machine = machine;
-    this.#exports = new SlotExports({ env: this.world.env, store }, { stateMachine: machine, keyspace });
+    this.#exports = this.#newExports();
     keyspace.setOwner({
       get hasRows() {
         return machine.hasRows;
@@ -64,6 +77,31 @@ export class TestShard {
         throw error;
       },
     });
+  }
+
+  get keyspace(): Keyspace {
+    return this.#keyspace;
+  }
+
+  #newExports(): SlotExports {
+    const env = { ...this.world.env, random32: () => (draws += 1) };
+    const node = { env, store: this.world.store!, moveLimits: this.#moveLimits };
+    return new SlotExports(node, { stateMachine: this.machine, keyspace: this.#keyspace });
+  }
+
+  /** Another replica, with the same rows, answers the requests for chunks. The result returns to the present one. */
+  changeExporter(): () => void {
+    const before = this.#exports;
+    this.#exports = this.#newExports();
+    return () => {
+      this.#exports = before;
+    };
+  }
+
+  slotStats(from: Slot, args: readonly Uint8Array[]): Reply {
+    const node = { env: this.world.env, store: this.world.store!, slotLoad: new SlotLoad() };
+    const replica = { stateMachine: this.machine, keyspace: this.#keyspace };
+    return this.world.get<Reply>((done) => readSlotStats(node, replica, { from, to: decodeLastSlot(args[0]!) }, done));
   }
 
   /** Starts again from the stored state, with an empty cache. */
