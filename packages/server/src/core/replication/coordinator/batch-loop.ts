@@ -89,6 +89,7 @@ export class BatchLoop {
       counts,
       shards,
       mutex: this.#mutex,
+      queuedRequests: () => this.#queue.length,
       nextId: () => this.#nextId(),
       commit: (id, participants) => this.#commitHandover(id, participants),
     });
