@@ -47,11 +47,11 @@ import type { Forward, ForwardReply } from "../messages/index.ts";
 import type { Request } from "../replica/index.ts";
 
 const WRONG_SLOT: ErrorReply = err(
-  "the shard's leader finds the keys in another slot or shard; the nodes' versions do not fit",
+  "the shard's leader finds the keys in another slot or shard; the nodes run incompatible versions",
 );
-const NO_USERS: ErrorReply = err("the change of users cannot be read; the nodes' versions do not fit");
-const NO_MEMBERS: ErrorReply = err("the change of members cannot be read; the nodes' versions do not fit");
-const NO_NODE: ErrorReply = err("the announcement names no node; the nodes' versions do not fit");
+const NO_USERS: ErrorReply = err("the change of users cannot be read; the nodes run incompatible versions");
+const NO_MEMBERS: ErrorReply = err("the change of members cannot be read; the nodes run incompatible versions");
+const NO_NODE: ErrorReply = err("the announcement names no node; the nodes run incompatible versions");
 
 /**
  * Validates a forwarded command and returns its specification, or the error. The sender has validated it too, but an

@@ -2,7 +2,7 @@ import { ShortInput } from "../../../base/index.ts";
 import { err, type NOT_RESIDENT, type Reply } from "../../commands/index.ts";
 import type { Codec } from "./wire.ts";
 
-const MALFORMED = err("a message of the coordinator cannot be decoded; the nodes' versions do not fit");
+const MALFORMED = err("a message of the coordinator cannot be decoded; the nodes run incompatible versions");
 
 /**
  * Decodes an argument and handles the message. A malformed one gets an error reply, because an entry that cannot be
