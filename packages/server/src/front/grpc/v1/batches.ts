@@ -2,7 +2,7 @@ import { status } from "@grpc/grpc-js";
 import { err } from "../../../core/execution/commands/index.ts";
 import type { AnyCall, Calls } from "../calls.ts";
 import { InFlightLimit, type LimitedCall } from "../inflight.ts";
-import { BATCH_OPERATIONS_MAX, BATCHES_MAX } from "../limits.ts";
+import { BATCH_OPERATIONS_MAX, BATCHES_MAX, INFLIGHT_BYTES_MAX, LARGE_CALLS_BYTES_MAX } from "../limits.ts";
 import { Batch, type BatchReply, type OperationMessage } from "./batch.ts";
 import { type Failure, failureOf } from "./failure.ts";
 import type { OutcomeReceiver, RunningCall } from "./outcome.ts";
@@ -18,10 +18,17 @@ const TOO_MANY_BATCHES: Failure = {
   details: "too many batches are in flight on this node; nothing was done, try again later",
 };
 
+/** Larger batches have limits of their own. They would keep all others out, and be refused while any other runs. */
+const SMALL_BATCH_BYTES_MAX: number = INFLIGHT_BYTES_MAX / 4;
+
 /** Bounds the batches in memory. A batch's message is kept until its last operation has completed. */
 export class Batches {
   readonly #calls: Calls;
   readonly #inflight: InFlightLimit = new InFlightLimit(BATCHES_MAX);
+  readonly #largeInflight: InFlightLimit = new InFlightLimit(BATCHES_MAX, {
+    running: LARGE_CALLS_BYTES_MAX,
+    waiting: LARGE_CALLS_BYTES_MAX,
+  });
 
   constructor(calls: Calls) {
     this.#calls = calls;
@@ -33,15 +40,17 @@ export class Batches {
       receiver.failed(TOO_LONG);
       return undefined;
     }
+    const bytes = operations.reduce((sum, operation) => sum + bytesOf(operation), 0);
+    const inflight = bytes > SMALL_BATCH_BYTES_MAX ? this.#largeInflight : this.#inflight;
     let batch: Batch | undefined;
     let isOver = false;
     const end = (): void => {
       isOver = true;
       clearTimeout(queueTimeout);
-      this.#inflight.leave(limited);
+      inflight.leave(limited);
     };
     const limited: LimitedCall = {
-      bytes: operations.reduce((sum, operation) => sum + bytesOf(operation), 0),
+      bytes,
       begin: () => {
         clearTimeout(queueTimeout);
         batch = new Batch(this.#calls, call, operations, (reply, result) => {
@@ -54,7 +63,7 @@ export class Batches {
       end();
       receiver.failed(TOO_MANY_BATCHES);
     }, this.#calls.timeoutOf(call));
-    if (!this.#inflight.enter(limited)) {
+    if (!inflight.enter(limited)) {
       clearTimeout(queueTimeout);
       receiver.failed(TOO_MANY_BATCHES);
       return undefined;
