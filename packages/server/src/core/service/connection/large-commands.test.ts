@@ -43,7 +43,7 @@ test("commands that cannot be divided into parts keep the limits of level 2", ()
   expect(client.ask("PUBLISH", "channel", VALUE)).toBe(tooLong);
   expect(client.ask("EVAL", VALUE, "0")).toBe(tooLong);
   expect(client.ask("SCRIPT", "LOAD", VALUE)).toBe(tooLong);
-  expect(client.ask("BLPOP", ...many(20_000), "0")).toMatch(/at most 16384 are allowed/);
+  expect(client.ask("BLPOP", ...many(20_000), "0")).toMatch(/at most 16384 are allowed for 'blpop', as for every/);
   expect(client.ask("COMMAND", "GETKEYS", "SET", "k", VALUE)).toEqual(["k"]);
   client.pipeline(["MULTI"], ["PUBLISH", "channel", VALUE], ["EXEC"]);
   expect(client.take()).toEqual(["OK", tooLong, expect.stringMatching(/^-EXECABORT/)]);

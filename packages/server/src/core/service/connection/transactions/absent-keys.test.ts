@@ -1,6 +1,7 @@
 /** EXEC asks again about the watched keys that were absent. */
 import { expect, test } from "vitest";
 import { array, integer, transactions } from "../../../execution/commands/index.ts";
+import type { Client } from "../state/index.ts";
 import { world } from "../testing/world.ts";
 
 const TRANSACTION = [["MULTI"], ["SET", "{k}a", "1"], ["EXEC"]];
@@ -25,4 +26,18 @@ test("after READONLY the replica that has answered WATCH is asked again, because
   client.ask("READONLY");
   client.ask("WATCH", "{k}a");
   expect(TRANSACTION.map((command) => client.ask(...command)).at(-1)).toEqual(["OK"]);
+});
+
+test("EXEC is answered if the node discards the transaction during the second read", () => {
+  const { node, client } = world({ manual: true });
+  node.reply = () => array([0, 0, 7].map(integer));
+  client.pipeline(["WATCH", "k"], ...TRANSACTION);
+  node.answerAll();
+  node.pass();
+  node.pass();
+  expect(node.executed).toEqual(["watch", "watch"]);
+  (client.connection as unknown as Client).transaction?.evict();
+  node.answerAll();
+  node.pass();
+  expect(client.take().at(-1)).toMatch(/^-EXECABORT/);
 });
