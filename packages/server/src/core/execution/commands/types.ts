@@ -150,7 +150,10 @@ export interface CommandContext {
    * level 3.
    */
   lastSwapOf(slot: Slot): number;
-  /** What WATCH adds to the versions of a slot. Versions are positions in one shard's log, so it changes when the slot moves. */
+  /**
+   * The offset that WATCH adds to the row versions of a slot. It changes when the slot moves, because versions are
+   * positions in one shard's log and cannot be compared across shards.
+   */
   versionOffsetOf?(slot: Slot): number;
   /**
    * Charges the command for work that it is about to do, in bytes scanned or the equivalent. Row lookups are charged
