@@ -127,7 +127,9 @@ export const REQUEST_MS_MAX = 10_000;
 export const COORDINATED_MS_MAX = 60_000;
 /** How long a request waits for a leader before it fails with CLUSTERDOWN. */
 export const LEADERLESS_HOLD_MS = 3_000;
-/** If a WAL write takes longer than this, the node transfers its leaderships. */
+/** The longest election timeout. A request that is already old when its leader changes waits this long for the next. */
+export const LEADER_CHANGE_MS: number = 2 * TICK_MS * ELECTION_TICKS;
+/** If a WAL write takes longer than this on a disk that is otherwise idle, the node transfers its leaderships. */
 export const LOG_WRITE_SLOW_MS: number = TICK_MS * ELECTION_TICKS;
 /** If a WAL write takes this long, the disk is considered hung and the process exits. */
 export const LOG_WRITE_HANG_MS = 10_000;

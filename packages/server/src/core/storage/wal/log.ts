@@ -6,8 +6,6 @@ import {
   type GroupId,
   type Index,
   index,
-  LOG_WRITE_HANG_MS,
-  LOG_WRITE_SLOW_MS,
   mark,
   SherdError,
   type Term,
@@ -34,6 +32,7 @@ import { recover } from "./recovery.ts";
 import { Retention } from "./retention.ts";
 import { Segments } from "./segments.ts";
 import type { Log, LogHandler, LogOptions, LogStats, RecoveredGroup } from "./types.ts";
+import { WriteWatch } from "./write-watch.ts";
 
 const KIB = 1024;
 /** The largest entry holds one command with the largest value. */
@@ -109,8 +108,7 @@ class WriteAheadLog implements Log {
   #sealed = false;
   #lastTickMs: number;
   #writingSinceMs = 0;
-  #writingMs = 0;
-  #slowReported = false;
+  readonly #watch: WriteWatch = new WriteWatch();
   #idleMs = 0;
   readonly #quietMs: number;
   readonly #quietBytes: number;
@@ -347,8 +345,7 @@ class WriteAheadLog implements Log {
       this.#writing = frame;
       this.#writeStarted = false;
       this.#writingSinceMs = this.#env.monotonicMs();
-      this.#writingMs = 0;
-      this.#slowReported = false;
+      this.#watch.begin(frame.end - frame.position);
     }
     if (this.#writeStarted) return;
     const frame = this.#writing;
@@ -405,6 +402,7 @@ class WriteAheadLog implements Log {
     const passedMs = Math.min(nowMs - lastTickMs, TICK_MS_COUNTED_MAX);
     this.#lastTickMs = nowMs;
     this.#watchWrite(Math.min(nowMs - Math.max(lastTickMs, this.#writingSinceMs), TICK_MS_COUNTED_MAX));
+    this.#watch.drain(passedMs);
     this.#reader.tick();
     this.#retention.tick(nowMs);
     this.#shrinkIfQuiet(nowMs);
@@ -429,21 +427,17 @@ class WriteAheadLog implements Log {
 
   #watchWrite(passedMs: number): void {
     if (this.#writing === undefined) return;
-    this.#writingMs += passedMs;
-    if (this.#writingMs >= LOG_WRITE_HANG_MS) {
+    const verdict = this.#watch.advance(passedMs);
+    const { runningMs } = this.#watch;
+    if (verdict === "hangs") {
       mark("log: write hangs");
       const path = this.#segments.get(this.#writing.sequence)?.path ?? "a new segment";
       this.#env.fatal(
-        new SherdError(
-          "SHERD_DISK_HANGS",
-          `A write to ${path} has been running for ${Math.round(this.#writingMs)} ms.`,
-        ),
+        new SherdError("SHERD_DISK_HANGS", `A write to ${path} has been running for ${Math.round(runningMs)} ms.`),
       );
-    }
-    if (this.#writingMs >= LOG_WRITE_SLOW_MS && !this.#slowReported) {
-      this.#slowReported = true;
+    } else if (verdict === "slow") {
       mark("log: slow write");
-      this.#handler.onSlowWrite(this.#writingMs);
+      this.#handler.onSlowWrite(runningMs);
     }
   }
 

@@ -15,7 +15,7 @@ export interface RecoveredGroup {
 export interface LogHandler {
   /** Called when the WAL has dropped the group's entries up to `index`. The handler must tell the Raft core. */
   onTruncated(group: GroupId, index: Index): void;
-  /** Called once for each write that has run for LOG_WRITE_SLOW_MS. The handler should transfer leadership away. */
+  /** Called once for each write that `WriteWatch` finds slow. The handler should transfer leadership away. */
   onSlowWrite(runningMs: number): void;
   /**
    * Called when these groups keep old segments from being recycled. The handler must flush the store to SSTables and
