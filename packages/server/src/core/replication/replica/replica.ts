@@ -54,6 +54,8 @@ export class Replica implements ReplicaView, StateEvents {
   configurations = 0;
   /** When the leader's node last listed this group among those that it leads. */
   leaderHeardMs: number = Number.NEGATIVE_INFINITY;
+  /** When this replica last lost its leadership. */
+  steppedDownMs: number = Number.NEGATIVE_INFINITY;
   readonly #node: HostingNode;
   #state: ReplicaState;
   #lastLeader: ReplicaId = NO_REPLICA;
@@ -219,6 +221,7 @@ export class Replica implements ReplicaView, StateEvents {
   }
 
   #stepDown(): void {
+    this.steppedDownMs = this.#node.env.monotonicMs();
     const requests = this.requests.takeOnStepDown();
     this.transfers.stopSending();
     this.#state.stopJobs();

@@ -207,6 +207,19 @@ test("without a leader, unsent writes time out with CLUSTERDOWN and sent writes 
   expect(replies.get("unsent")).toMatchObject({ kind: "CLUSTERDOWN" });
 });
 
+test("a write that has waited for seconds survives an ordinary election", () => {
+  write("a");
+  now = LEADERLESS_HOLD_MS + 1_000;
+  out.tick();
+  leader = undefined;
+  now += 100;
+  out.tick();
+  expect(replies.size).toBe(0);
+  now += 1_000;
+  out.tick();
+  expect(kinds()).toEqual(["CLUSTERDOWN"]);
+});
+
 test("if a leader never opens a session, its writes time out with CLUSTERDOWN after one request", () => {
   write("w1");
   write("w2");

@@ -4,6 +4,7 @@ import {
   type GroupId,
   handlingWorkOf,
   isLargeRequest,
+  LEADER_CHANGE_MS,
   LEADERLESS_HOLD_MS,
   mark,
   type NodeId,
@@ -421,6 +422,8 @@ export class ForwardOut {
       if (now - first.arrivedMs >= REQUEST_MS_MAX + extraMs) this.#abandon(stream);
       return;
     }
+    // A write that has queued behind others for seconds must not fail because of an ordinary election.
+    if (leaderless && now - stream.ledMs < LEADER_CHANGE_MS) return;
     const deadlineMs = now - extraMs - (leaderless ? LEADERLESS_HOLD_MS : REQUEST_MS_MAX);
     if (first.arrivedMs > deadlineMs) return;
     mark("forward: write expired unsent");

@@ -4,6 +4,7 @@ import {
   type GroupId,
   groupId,
   LARGE_REQUEST_LIMITS,
+  LEADER_CHANGE_MS,
   LEADERLESS_HOLD_MS,
   LEVEL_NEWEST,
   type NodeId,
@@ -41,6 +42,7 @@ interface FakeReplica {
   accepts: boolean;
   hasWritesInDoubt: boolean;
   hasRoomForReads: boolean;
+  steppedDownMs: number;
   serves: boolean;
   /** Of its state. */
   level: number;
@@ -73,6 +75,7 @@ beforeEach(() => {
     accepts: true,
     hasWritesInDoubt: false,
     hasRoomForReads: true,
+    steppedDownMs: Number.NEGATIVE_INFINITY,
     serves: true,
     level: LEVEL_NEWEST,
     given: [],
@@ -270,6 +273,19 @@ test("without a leader a request times out, counted from its first arrival", () 
   router.tick();
   expect(done).toEqual(["old retried", "old CLUSTERDOWN"]);
   expect(router.waiting).toBe(1);
+});
+
+test("an old request that a former leader returns waits for one election", () => {
+  replica!.leads = false;
+  now = 2 * LEADERLESS_HOLD_MS;
+  replica!.steppedDownMs = now;
+  const old = client("old");
+  router.requeue(GROUP, [{ request: old, args: old.args, arrivedMs: 0 }]);
+  router.tick();
+  expect(router.waiting).toBe(1);
+  now += LEADER_CHANGE_MS;
+  router.tick();
+  expect(done).toEqual(["old retried", "old CLUSTERDOWN"]);
 });
 
 test("a request that times out for lack of capacity reports that, and not a missing leader", () => {

@@ -1,6 +1,7 @@
 import {
   COORDINATED_MS_MAX,
   type GroupId,
+  LEADER_CHANGE_MS,
   LEADERLESS_HOLD_MS,
   LEVEL_3,
   LEVEL_NEWEST,
@@ -146,9 +147,12 @@ export class Router {
   }
 
   tick(graceMs = 0): void {
-    const { hints, map } = this.#dependencies;
+    const { hints, map, replicas } = this.#dependencies;
     for (const group of Array.from(this.#queues.keys())) {
       this.drain(group);
+      // The requests that a former leader returns may have used up their time while it worked on them.
+      const replica = replicas.get(group);
+      if (replica !== undefined && this.#arrivals.nowMs() - replica.steppedDownMs < LEADER_CHANGE_MS) continue;
       const queue = this.#queues.get(group) ?? [];
       const hasLeader = hints.reachableLeader(group) !== undefined;
       const holdMs = hasLeader && !this.#ownsKeys(group) ? COORDINATED_MS_MAX : LEADERLESS_HOLD_MS;
