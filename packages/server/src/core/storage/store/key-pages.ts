@@ -104,7 +104,7 @@ export class KeyPages {
     });
   }
 
-  /** Scans the memtable, whose size is bounded, and never holds more than twice `keysMax` rows. */
+  /** Scans the memtable, whose size is bounded, and never holds more than two pages of names. */
   #unflushed(database: MemoryDatabase, range: KeyRange, from: string): Unflushed {
     const keyIndex = range.ofPages === true ? database.pageIndex : database.keyIndex;
     const [offset, rowClass] = placementOf(range);
@@ -114,9 +114,14 @@ export class KeyPages {
     /** The name of the last row, once the page is full. */
     let last: string | undefined;
     let endSlot: number = toSlot;
+    let bytes = 0;
     const shorten = (): void => {
       rows.sort((one, other) => (one.name < other.name ? -1 : 1));
-      if (rows.splice(keysMax).length === 0) return;
+      let kept = 0;
+      for (bytes = 0; kept < Math.min(rows.length, keysMax) && bytes < KEY_PAGE_BYTES; kept += 1) {
+        bytes += (rows[kept] as UnflushedRow).name.length;
+      }
+      if (rows.splice(kept).length === 0) return;
       last = (rows.at(-1) as UnflushedRow).name;
       endSlot = slotOf(last);
     };
@@ -128,8 +133,9 @@ export class KeyPages {
       if (slot === fromSlot && compareKeyAt(block, at, from, NAME_PREFIX_LENGTH) < 0) return;
       if (slot === endSlot && last !== undefined && compareKeyAt(block, at, last, NAME_PREFIX_LENGTH) > 0) return;
       const expiresAtMs = kindIn(flags) === DELETED ? undefined : expiryAt(block.words, at);
-      if (rows.push({ name: slotName(slot + offset, rowClass) + keyAt(block, at), expiresAtMs }) > keysMax * 2)
-        shorten();
+      const name = slotName(slot + offset, rowClass) + keyAt(block, at);
+      bytes += name.length;
+      if (rows.push({ name, expiresAtMs }) > 2 * keysMax || bytes > 2 * KEY_PAGE_BYTES) shorten();
     });
     shorten();
     return { rows, truncated: last !== undefined };
