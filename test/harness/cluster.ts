@@ -6,7 +6,7 @@ import { onTestFinished } from "vitest";
 import { checkClusterFile } from "../../packages/server/src/daemon/index.ts";
 import { askCluster } from "../../packages/server/src/daemon/status.ts";
 import type { ClusterStatus } from "../../packages/server/src/daemon/status-summary.ts";
-import { Forwarders } from "./forwarders.ts";
+import { Forwarders, type ReplyTimeout } from "./forwarders.ts";
 
 const LOG_TAIL_CHARACTERS = 6_000;
 
@@ -79,16 +79,16 @@ export class TestCluster extends ProcessCluster {
   }
 
   /** Returns a client that follows redirections. It is closed when the test finishes. */
-  connect(): ClusterConnections {
+  connect(options: ReplyTimeout = {}): ClusterConnections {
     const seeds = this.file.nodes.map((node) => ({ host: node.host, port: node.clusterPort }));
-    const connections = new ClusterConnections({ seeds, connection: { tls: this.#tls } });
+    const connections = new ClusterConnections({ seeds, connection: { ...options, tls: this.#tls } });
     onTestFinished(() => connections.destroy());
     return connections;
   }
 
   /** Returns a client of the forwarding ports. It is closed when the test finishes. */
-  forwarders(): Forwarders {
-    const forwarders = new Forwarders(() => this.file.nodes, this.#tls);
+  forwarders(options: ReplyTimeout = {}): Forwarders {
+    const forwarders = new Forwarders(() => this.file.nodes, this.#tls, options);
     onTestFinished(() => forwarders.destroy());
     return forwarders;
   }

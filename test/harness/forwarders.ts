@@ -2,6 +2,11 @@ import type { SecureContextOptions } from "node:tls";
 import { RespConnection, type RespValue } from "@sherd/client";
 import type { ClusterFileNode } from "../../packages/server/src/daemon/index.ts";
 
+/** Overrides how long a connection waits for a reply. */
+export interface ReplyTimeout {
+  readonly replyTimeoutMs?: number;
+}
+
 /**
  * Sends commands to the nodes' forwarding ports in round-robin order, regardless of which node leads. A closed
  * connection is reopened on its next use.
@@ -9,12 +14,12 @@ import type { ClusterFileNode } from "../../packages/server/src/daemon/index.ts"
 export class Forwarders {
   readonly #nodes: () => readonly ClusterFileNode[];
   readonly #connections = new Map<string, RespConnection>();
-  readonly #tls: SecureContextOptions | undefined;
+  readonly #options: ReplyTimeout & { readonly tls: SecureContextOptions | undefined };
   #next = 0;
 
-  constructor(nodes: () => readonly ClusterFileNode[], tls?: SecureContextOptions) {
+  constructor(nodes: () => readonly ClusterFileNode[], tls?: SecureContextOptions, options: ReplyTimeout = {}) {
     this.#nodes = nodes;
-    this.#tls = tls;
+    this.#options = { ...options, tls };
   }
 
   call(args: readonly (string | Uint8Array)[]): Promise<RespValue> {
@@ -23,7 +28,7 @@ export class Forwarders {
     this.#next += 1;
     let connection = this.#connections.get(node.name);
     if (connection === undefined || connection.closed) {
-      connection = new RespConnection({ host: node.host, port: node.respPort, tls: this.#tls });
+      connection = new RespConnection({ host: node.host, port: node.respPort, ...this.#options });
       this.#connections.set(node.name, connection);
     }
     return connection.call(args);

@@ -60,10 +60,21 @@ async function sendersOf(cluster: TestCluster): Promise<Record<"leader" | "follo
 /** Runs `body` on a new cluster. Meanwhile no other client may get an error, and no node may lose a leadership. */
 async function undisturbed(role: "leader" | "follower", body: (sender: Sender) => Promise<void>): Promise<void> {
   const cluster = await TestCluster.start({ shards: 3, args: () => ARGS });
-  await expect.poll(async () => new Set((await cluster.leaders()).values()).size, { timeout: 60_000 }).toBe(3);
+  // A new cluster moves each leadership to the preferred replica, which would change the terms.
+  const leaders = async (): Promise<unknown[]> => {
+    const all = await cluster.leaders();
+    return [1, 2, 3].map((shard) => all.get(shard));
+  };
+  await expect.poll(leaders, { timeout: 60_000 }).toEqual(cluster.names);
   const terms = async (): Promise<unknown[]> =>
     (await cluster.status()).groups.filter(({ slots }) => slots.length > 0).map(({ term }) => term);
-  const load = new Load(cluster, 1, 20);
+  // Other clients wait while a node runs the command. With three nodes on two slow cores, that can exceed 15 s.
+  const timeout = { replyTimeoutMs: 120_000 };
+  const load = new Load(
+    { file: cluster.file, connect: () => cluster.connect(timeout), forwarders: () => cluster.forwarders(timeout) },
+    1,
+    20,
+  );
   load.start();
   await load.everyShardWrites([1, 2, 3]);
   const before = await terms();

@@ -6,7 +6,7 @@ import { GROUP } from "../../raft/testing/replica.ts";
 import type { CurrentMap } from "../cluster/index.ts";
 import { decodeMessage, MessageTag } from "../messages/index.ts";
 import type { Replica } from "../replica/index.ts";
-import { BusyNodes } from "./busy-nodes.ts";
+import { BusyNodes, RECOVERY_TICKS } from "./busy-nodes.ts";
 import { GRACE_MS_MAX, TimeoutGrace } from "./timeout-grace.ts";
 
 const IDS = [1, 2, 3];
@@ -87,6 +87,20 @@ test.each([
     expect(nodes.leaders).toEqual([1, 1, 1]);
     for (const busy of nodes.busy.values()) expect(Math.abs(busy.graceMs - 3_000)).toBeLessThanOrEqual(200);
   }
+});
+
+test("a leader that pauses without a notice right after a long command stays, but only for a while", () => {
+  const nodes = new Nodes();
+  nodes.blocked.add(1);
+  nodes.pass(1_000);
+  nodes.blocked.clear();
+  nodes.pass(TICK_MS);
+  nodes.areNoticesLost = true;
+  nodes.blocked.add(1);
+  nodes.pass((RECOVERY_TICKS - 2) * TICK_MS);
+  expect(nodes.leaders).toEqual([1, 1, 1]);
+  nodes.pass(3_000);
+  expect([2, 3]).toContain(nodes.leaders[1]);
 });
 
 test("a blocked leader whose link goes down is replaced", () => {

@@ -1,4 +1,4 @@
-import { type GroupId, mark, type NodeId } from "../../base/index.ts";
+import { type GroupId, mark, type NodeId, TICK_MS } from "../../base/index.ts";
 import type { Env, PeerLinks } from "../../env/index.ts";
 import { WorkMeter } from "../../execution/admission/index.ts";
 import { encodeEmptyHeartbeat, type RaftCore, Role } from "../../raft/index.ts";
@@ -25,6 +25,11 @@ const WORK_BYTES_PER_MS = 500_000;
  * timeout.
  */
 const SUBSTITUTE_TICKS = 4;
+/**
+ * Heartbeats are still substituted for this long after a peer is back. A long command is often followed by a pause that
+ * no notice can announce, such as a garbage collection.
+ */
+export const RECOVERY_TICKS: number = 3_000 / TICK_MS;
 
 export interface BusyNodesDependencies {
   readonly env: Pick<Env, "monotonicMs" | "requestIteration">;
@@ -36,8 +41,8 @@ export interface BusyNodesDependencies {
 
 /**
  * Keeps a long command from looking like a failure. The Raft core cannot run in the middle of a command, so the node
- * sends busy notices instead. A receiver substitutes the sender's heartbeats and heartbeat responses until the sender
- * says that it is back, or its link goes down. So no node starts an election, and no leader steps down for lack of a
+ * sends busy notices instead. A receiver substitutes the sender's heartbeats and heartbeat responses until shortly after
+ * the sender says that it is back, or until its link goes down. So no node starts an election, and no leader steps down for lack of a
  * quorum. The substitutes commit nothing and confirm no read, so a wrong notice can only delay a failover.
  */
 export class BusyNodes {
@@ -47,6 +52,8 @@ export class BusyNodes {
   readonly #noticeMs: number;
   readonly #grace: TimeoutGrace = new TimeoutGrace();
   readonly #blockedPeers: Map<NodeId, BusyNotice> = new Map();
+  /** The last notice of each peer that is no longer blocked, and the tick until which it counts. */
+  readonly #recoveringPeers: Map<NodeId, { readonly notice: BusyNotice; readonly untilTick: number }> = new Map();
   /** The time of the next notice, if the meter has reported work since the last iteration ended. */
   #noticeAtMs: number | undefined;
   #isBlocked = false;
@@ -97,11 +104,13 @@ export class BusyNodes {
     if (notice.isBlocked) this.#blockedPeers.set(from, notice);
     // A sender that was never blocked sends its own heartbeats.
     else if (!this.#blockedPeers.delete(from)) return;
+    else this.#recoveringPeers.set(from, { notice, untilTick: this.#ticks + RECOVERY_TICKS });
     this.#substituteHeartbeats(from, notice);
   }
 
   linkDown(node: NodeId): void {
     this.#blockedPeers.delete(node);
+    this.#recoveringPeers.delete(node);
   }
 
   /** Call this before the Raft core and the requests are ticked. */
@@ -118,6 +127,10 @@ export class BusyNodes {
     this.#ticks += 1;
     if (this.#ticks % SUBSTITUTE_TICKS > 0) return;
     for (const [node, notice] of this.#blockedPeers) this.#substituteHeartbeats(node, notice);
+    for (const [node, { notice, untilTick }] of this.#recoveringPeers) {
+      if (this.#ticks >= untilTick) this.#recoveringPeers.delete(node);
+      else this.#substituteHeartbeats(node, notice);
+    }
   }
 
   #substituteHeartbeats(node: NodeId, { leads }: BusyNotice): void {
