@@ -39,5 +39,12 @@ export function threadSources(): Plugin {
     return replaced;
   }
 
-  return { name: "thread-sources", enforce: "pre", transform };
+  return {
+    name: "thread-sources",
+    enforce: "pre",
+    transform,
+    // The bundles exist for one run only, so a module that names one must not be cached.
+    configureVitest: ({ experimental_defineCacheKeyGenerator: defineCacheKey }) =>
+      defineCacheKey(({ sourceCode }) => (sourceCode.includes("startThread(") ? false : undefined)),
+  };
 }
