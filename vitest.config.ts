@@ -1,6 +1,8 @@
 import { availableParallelism } from "node:os";
 import { fileURLToPath } from "node:url";
 import { defineConfig, type TestProjectInlineConfiguration } from "vitest/config";
+import { scaled } from "./packages/server/src/core/base/testing/scale.ts";
+import { constantExports } from "./scripts/constant-exports.ts";
 import { threadSources } from "./scripts/thread-sources.ts";
 
 const source = (path: string): string => fileURLToPath(new URL(path, import.meta.url));
@@ -26,7 +28,7 @@ const LONG_TIMED = "test/long/kills.test.ts";
 /**
  * These timeouts only catch stuck tests. They are generous because one sync can take half a second on a shared host.
  */
-const LIMITS = { testTimeout: 300_000, hookTimeout: 180_000 } as const;
+const LIMITS = { testTimeout: scaled(300_000), hookTimeout: 180_000 } as const;
 /**
  * There are more workers than CPUs, because these tests spend half of their time waiting for elections, timeouts and
  * disks.
@@ -58,11 +60,13 @@ const onProcesses = (
 });
 
 export default defineConfig({
-  plugins: [threadSources()],
+  plugins: [threadSources(), constantExports()],
   resolve: { alias },
   test: {
     globalSetup: [source("scripts/require-redis.ts")],
-    setupFiles: [source("scripts/seed-properties.ts")],
+    setupFiles: [source("scripts/seed-properties.ts"), source("scripts/equal-bytes.ts")],
+    // Without the cache, each project would compile the same sources again.
+    experimental: { fsModuleCache: true },
     // The default of one second is too short on a busy host.
     expect: { poll: { timeout: 20_000 } },
     reporters: [source("scripts/progress-reporter.ts"), source("scripts/closing-line-reporter.ts")],
@@ -72,7 +76,7 @@ export default defineConfig({
         test: {
           name: "unit",
           include: ["packages/*/src/**/*.test.ts"],
-          testTimeout: 120_000,
+          testTimeout: scaled(120_000),
           pool: "forks",
           // By default vitest leaves one CPU unused.
           maxWorkers: availableParallelism(),

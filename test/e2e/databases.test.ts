@@ -1,5 +1,6 @@
 import fc from "fast-check";
 import { expect, onTestFinished, test } from "vitest";
+import { scaled } from "../../packages/server/src/core/base/testing/scale.ts";
 import {
   Asker,
   inRedisWords,
@@ -14,8 +15,8 @@ import { TestCluster } from "../harness/cluster.ts";
  */
 const KEYS = ["a", "b", "c", "{a}d"];
 const DATABASES = ["0", "1", "2"];
-const ROUNDS = 3;
-const COMMANDS_PER_ROUND = 400;
+const ROUNDS = scaled(1);
+const COMMANDS_PER_ROUND = 600;
 
 type Command = readonly string[];
 

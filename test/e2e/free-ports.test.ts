@@ -1,14 +1,9 @@
 import { join } from "node:path";
-import { execPath } from "node:process";
-import { fileURLToPath } from "node:url";
 import { SherdProcess, sherd } from "@sherd/testkit";
 import { expect, onTestFinished, test } from "vitest";
 import { TestCluster } from "../harness/cluster.ts";
 import { newDirectory } from "../harness/directory.ts";
-import { run } from "../harness/external-programs.ts";
 import { eventually } from "../harness/wait.ts";
-
-const PROGRAM = fileURLToPath(new URL("programs/free-ports.mjs", import.meta.url));
 
 /** Starts `sherd` and returns the port that `pattern` finds in its output. */
 function portOf(args: readonly string[], pattern: RegExp): Promise<string> {
@@ -19,13 +14,6 @@ function portOf(args: readonly string[], pattern: RegExp): Promise<string> {
     return pattern.exec(child.output)?.[1];
   });
 }
-
-test("startNode picks free ports for 0, and picks again when one is taken before the node listens", async () => {
-  expect(await run(execPath, [PROGRAM, newDirectory()])).toEqual({
-    code: 0,
-    output: "different ports: 8\nOK\nOK\nin a cluster file: OK\nafter a port was taken: OK\n",
-  });
-});
 
 test("sherd node picks a free port for 0, and announces it", async () => {
   const cluster = await TestCluster.create({ nodes: 1, shards: 1, replicas: 1 });

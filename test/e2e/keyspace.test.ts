@@ -1,6 +1,8 @@
+import { RespConnection, RespError } from "@sherd/client";
 import fc from "fast-check";
 import { beforeAll, expect, onTestFinished, test } from "vitest";
 import { keySlot } from "../../packages/client/src/protocol/index.ts";
+import { scaled } from "../../packages/server/src/core/base/testing/scale.ts";
 import { Asker, RedisOracle, redisVersion } from "../../packages/server/src/core/execution/commands/testing/redis.ts";
 import { TestCluster } from "../harness/cluster.ts";
 
@@ -75,7 +77,7 @@ test.skipIf(version === undefined)("the keys of a cluster are those of a Redis t
   await Promise.all(all.map((asker) => asker.value(["SET", "ends", "v", "PX", "1"])));
   for (const asker of all) while ((await asker.value(["PTTL", "ends"])) !== -2);
 
-  const patterns = ["*", "{tag}*", "{tag}[1-3]?", "nothing*", ...fc.sample(words, 60)];
+  const patterns = ["*", "{tag}*", "{tag}[1-3]?", "nothing*", ...fc.sample(words, scaled(20))];
   for (const pattern of patterns) {
     const expected = texts(await redis.value(["KEYS", pattern])).sort();
     for (const node of nodes) expect(texts(await node.value(["KEYS", pattern])).sort(), pattern).toEqual(expected);
@@ -84,7 +86,7 @@ test.skipIf(version === undefined)("the keys of a cluster are those of a Redis t
   const everything = [...keys].sort();
   expect(await scan(nodes)).toEqual(everything);
   expect(await scan(nodes, "COUNT", "1000000", "TYPE", "string")).toEqual(everything);
-  for (const pattern of patterns.slice(0, 8)) {
+  for (const pattern of patterns.slice(0, scaled(5))) {
     expect(await scan(nodes, "MATCH", pattern, "COUNT", "7")).toEqual(await scan([redis.asker], "MATCH", pattern));
   }
   for (const command of SAME) {
@@ -137,6 +139,20 @@ test("on the cluster port a node speaks for the shards that it leads; all nodes 
   expect(await plain.value(["DBSIZE"])).toBe(keys.length - before);
   for (const node of nodes) expect(await node.value(["FLUSHDB", "ASYNC"])).toBe("OK");
   expect(await plain.value(["DBSIZE"])).toBe(0);
+});
+
+test("MOVED names the hash slot of the key in every database, also in a transaction", async () => {
+  const replies: unknown[] = [];
+  for (const name of ["node-1", "node-2", "node-3"]) {
+    const node = await RespConnection.open({ host: "127.0.0.1", port: cluster.node(name).clusterPort });
+    onTestFinished(() => node.destroy());
+    expect(await node.call(["SELECT", "2"])).toBe("OK");
+    replies.push(await node.call(["GET", "foo"]));
+    await node.call(["MULTI"]);
+    replies.push(await node.call(["GET", "foo"]));
+  }
+  const told = replies.filter((reply) => reply instanceof RespError).map(({ message }) => message.replace(/ \S+$/, ""));
+  expect(new Set(told)).toEqual(new Set(["MOVED 12182"]));
 });
 
 test("a scan continues through other nodes when its shard's leader is lost; a flushed cluster stays empty", async () => {

@@ -4,10 +4,6 @@ import { Redis } from "ioredis";
 import { expect, onTestFinished, test } from "vitest";
 import { TestCluster } from "../harness/cluster.ts";
 
-async function start(...args: string[]): Promise<TestCluster> {
-  return TestCluster.start({ args: () => args });
-}
-
 function client(cluster: TestCluster, name: string): Redis {
   const { host, respPort: port } = cluster.node(name);
   const redis = new Redis({ host, port, maxRetriesPerRequest: 0 });
@@ -18,7 +14,7 @@ function client(cluster: TestCluster, name: string): Redis {
 }
 
 test("WAIT counts the replicas that have the write on disk: all, and one fewer when a node is down", async () => {
-  const cluster = await start();
+  const cluster = await TestCluster.start();
   const redis = client(cluster, "node-1");
   for (let n = 0; n < 20; n += 1) await redis.set(`key-${n}`, "value");
   expect(await redis.wait(2, 10_000)).toBe(2);
@@ -35,7 +31,7 @@ test("WAIT counts the replicas that have the write on disk: all, and one fewer w
 });
 
 test("operator commands work with ioredis: MONITOR, CLIENT, CONFIG, SLOWLOG, LATENCY, DEBUG", async () => {
-  const cluster = await start("--enable-debug-command", "local");
+  const cluster = await TestCluster.start({ nodes: 1, args: () => ["--enable-debug-command", "local"] });
   const redis = client(cluster, "node-1");
   const operator = client(cluster, "node-1");
   const monitor = await operator.monitor();

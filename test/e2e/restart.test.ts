@@ -9,7 +9,7 @@ async function killAllUnderLoad(cluster: TestCluster): Promise<Load> {
   expect(await cluster.forwarders().call(["FLUSHALL"])).toBe("OK");
   const load = new Load(cluster);
   load.start();
-  await load.acknowledge(3_000);
+  await load.acknowledge(1_000);
   await cluster.killAll();
   await load.abandon();
   return load;

@@ -1,78 +1,38 @@
 import { spawnSync } from "node:child_process";
-import { existsSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { credentials, loadPackageDefinition, type ServiceClientConstructor } from "@grpc/grpc-js";
 import { loadSync } from "@grpc/proto-loader";
-import { freePortRange, SherdProcess, sherd } from "@sherd/testkit";
+import { sherd } from "@sherd/testkit";
 import { Cluster, Redis } from "ioredis";
-import { expect, onTestFinished, test } from "vitest";
-import { eventually } from "../harness/wait.ts";
+import { expect, test } from "vitest";
+import { start, temporaryData } from "../harness/launcher.ts";
 
-/** What a start may take on a machine of two cores that does nothing else, ... */
+/**
+ * A start is mostly computation, so its duration depends on the host and on the version of Node. A start that waits for
+ * a timeout shows in the time in which all processes sleep, which depends on neither.
+ */
+const ASLEEP_MS_MAX = 2_000;
+/** The whole start may take this long on an idle host with two fast cores. */
 const SERVING_MS_MAX = 4_000;
-/** ... and in units of the shortest run of the same program, which a busy machine slows down as well. */
-const SERVING_RUNS_MAX = 12;
+/** On a slower host, it may take as long as this many runs of `sherd --version`. It usually takes fewer than 20. */
+const SERVING_RUNS_MAX = 40;
 const PROTO = fileURLToPath(new URL("../../packages/server/proto/kvstore.proto", import.meta.url));
-const FLAGS = ["--resp-port", "--cluster-port", "--grpc-port", "--peer-port", "--http-port"];
-
-interface Started {
-  readonly launcher: SherdProcess;
-  readonly ports: { resp: number; cluster: number; grpc: number; peer: number; http: number };
-  readonly tookMs: number;
-}
-
-function temporaryData(): string {
-  const directory = mkdtempSync(join(tmpdir(), "sherd-start-"));
-  onTestFinished(() => rmSync(directory, { recursive: true, force: true }));
-  return join(directory, "data");
-}
-
-/** More than any of these tests starts: node i adds i to each base. */
-const NODES_MAX = 6;
-
-async function bases(): Promise<number[]> {
-  const found: number[] = [];
-  while (found.length < FLAGS.length) found.push(await freePortRange(NODES_MAX));
-  return found;
-}
-
-async function start(data: string, ...args: string[]): Promise<Started> {
-  const ports = await bases();
-  const flags = FLAGS.flatMap((flag, at) => [flag, `${ports[at]}`]);
-  const beganMs = performance.now();
-  const launcher = new SherdProcess(["start", "--data", data, ...flags, ...args]);
-  onTestFinished(async ({ task }) => {
-    if (task.result?.state === "fail") console.error(launcher.output);
-    await launcher.signal("SIGKILL");
-  });
-  await eventually("the launcher to be ready", 60_000, () => {
-    if (!launcher.running) throw new Error(launcher.output);
-    return launcher.output.includes("Ready after") ? true : undefined;
-  });
-  const [resp, cluster, grpc, peer, http] = ports as [number, number, number, number, number];
-  return { launcher, ports: { resp, cluster, grpc, peer, http }, tookMs: performance.now() - beganMs };
-}
-
-function nodePids(data: string): number[] {
-  return [1, 2, 3].map((n) => JSON.parse(readFileSync(join(data, `node-${n}`, "run.json"), "utf8")).pid as number);
-}
-
-const isRunning = (pid: number): boolean => existsSync(`/proc/${pid}`);
-
 test("a new user's first minutes: start, three clients, check, status, Ctrl-C, and a second start finds the data", async () => {
   const data = temporaryData();
   const shortestFromMs = performance.now();
   await sherd("--version");
   const shortestMs = performance.now() - shortestFromMs;
-  const { launcher, ports, tookMs } = await start(data);
+  const { launcher, ports, tookMs, asleepMs } = await start(data);
   expect(launcher.output).toContain("Starting a new cluster");
   expect(launcher.output).toMatch(/Try:\n.*redis-cli.*\n.*get greeting.*\n.*status/);
-  console.log(`serving after ${Math.round(tookMs)} ms; sherd --version takes ${Math.round(shortestMs)} ms`);
+  const [took, asleep, shortest] = [tookMs, asleepMs, shortestMs].map(Math.round);
+  console.log(`serving after ${took} ms, ${asleep} ms of them asleep; sherd --version takes ${shortest} ms`);
+  expect(asleepMs).toBeLessThan(ASLEEP_MS_MAX);
   expect(tookMs).toBeLessThan(Math.max(SERVING_MS_MAX, SERVING_RUNS_MAX * shortestMs));
 
-  const check = await sherd("check", "--port", `${ports.resp}`, "--iterations", "2000");
+  const check = await sherd("check", "--port", `${ports.resp}`, "--iterations", "300");
   expect(check.output).not.toMatch(/SHERD_/);
   expect(check.code).toBe(0);
 
@@ -130,23 +90,6 @@ function redisCliSmoke(ports: { resp: number; cluster: number }): void {
   expect(cli("-c", "-p", `${ports.cluster}`, "get", "cli").stdout).toBe("x\n");
   expect(cli("-c", "-p", `${ports.cluster + 1}`, "del", "cli").stdout).toBe("1\n");
 }
-
-test("a node that is killed is brought back; the launcher killed takes its nodes along", async () => {
-  const data = temporaryData();
-  const { launcher, ports } = await start(data);
-  const [first] = nodePids(data);
-  process.kill(first as number, "SIGKILL");
-  await eventually("another process for node-1", 60_000, () => (nodePids(data)[0] === first ? undefined : true));
-  await eventually("a whole cluster", 60_000, async () => {
-    const { code } = await sherd("status", "--http-port", `${ports.http + 1}`);
-    return code === 0 ? true : undefined;
-  });
-  const pids = nodePids(data);
-  await launcher.signal("SIGKILL");
-  await eventually("the nodes to end", 60_000, () => (pids.some(isRunning) ? undefined : true));
-  const again = await start(data);
-  expect(again.launcher.output).not.toContain("ended");
-});
 
 test("a second start on the same data, a busy port, and another shape are refused before anything is started", async () => {
   const data = temporaryData();

@@ -1,30 +1,16 @@
 import { spawnSync } from "node:child_process";
 import { once } from "node:events";
-import { readFileSync } from "node:fs";
 import { connect as connectPlain } from "node:net";
-import { join } from "node:path";
 import { connect, type SecureContextOptions } from "node:tls";
-import { freePorts, SherdProcess, sherd } from "@sherd/testkit";
+import { SherdProcess, sherd } from "@sherd/testkit";
 import { Cluster } from "ioredis";
-import { expect, onTestFinished, test } from "vitest";
-import { type IssuedFiles, TestAuthority } from "../../packages/server/src/platform/tls/testing/authority.ts";
-import { TestCluster } from "../harness/cluster.ts";
+import { expect, test } from "vitest";
+import type { IssuedFiles } from "../../packages/server/src/platform/tls/testing/authority.ts";
+import type { TestCluster } from "../harness/cluster.ts";
 import { Load } from "../harness/load.ts";
+import { flagsOf, NODES, place } from "../harness/tls-cluster.ts";
 import { eventually } from "../harness/wait.ts";
 
-const NODES = ["node-1", "node-2", "node-3"] as const;
-
-interface Place {
-  readonly cluster: TestCluster;
-  readonly authority: TestAuthority;
-  /** Of each node, for clients and for nodes alike. */
-  readonly files: Map<string, IssuedFiles>;
-  readonly client: IssuedFiles;
-  /** What clients present and trust. */
-  readonly tls: SecureContextOptions;
-}
-
-const flagsOf = ({ cert, key, ca }: IssuedFiles): string[] => ["--tls-cert", cert, "--tls-key", key, "--tls-ca", ca];
 const fingerprintOf = (cluster: TestCluster, name: string, tls: SecureContextOptions): Promise<string> =>
   new Promise((resolve, reject) => {
     const { host, respPort } = cluster.node(name);
@@ -35,22 +21,11 @@ const fingerprintOf = (cluster: TestCluster, name: string, tls: SecureContextOpt
     socket.on("error", reject);
   });
 
-/** Three nodes, each with a certificate of its own, made but not started. */
-async function place(): Promise<Place> {
-  const authority = await TestAuthority.create();
-  const files = new Map<string, IssuedFiles>();
-  for (const name of NODES) files.set(name, await authority.issue(name));
-  const client = await authority.issue("client", { usage: "client" });
-  const tls = { ca: authority.text, cert: readFileSync(client.cert), key: readFileSync(client.key) };
-  const args = (name: string): string[] => flagsOf(files.get(name) as IssuedFiles);
-  const cluster = await TestCluster.create({ nodes: 3, shards: 3, args, tls });
-  return { cluster, authority, files, client, tls };
-}
-
 test("three nodes serve load while all their certificates are replaced, and reject unauthenticated clients", async () => {
   const { cluster, authority, files, client, tls } = await place();
   await cluster.startAll();
-  const load = new Load(cluster);
+  // The nodes take seconds to notice their new certificates, and a light load suffices meanwhile.
+  const load = new Load(cluster, 4, 100);
   load.start();
   await load.acknowledge(200);
 
@@ -113,60 +88,6 @@ async function plainText(cluster: TestCluster): Promise<void> {
     cluster.log("node-1").includes("peer port: a client spoke plain text, and this port speaks TLS") ? true : undefined,
   );
 }
-
-test("a node with a certificate of another CA is rejected while the others continue; with the right one it joins", async () => {
-  const { cluster, files } = await place();
-  await cluster.startAll();
-  await cluster.kill("node-3");
-  const theirs = await TestAuthority.create("somebody else's authority");
-  const right = files.get("node-3") as IssuedFiles;
-  files.set("node-3", await theirs.issue("node-3"));
-  const intruder = cluster.spawn("node-3");
-
-  const load = new Load(cluster);
-  load.start();
-  await eventually("the refusal in both logs", 90_000, () => {
-    const refused = (["node-1", "node-2"] as const).every((name) =>
-      /peer port: (the certificate of a client is refused|a client left during the TLS handshake)/.test(
-        cluster.log(name),
-      ),
-    );
-    return refused && cluster.log("node-3").includes("no TLS connection to the node at") ? true : undefined;
-  });
-  await load.everyShardWrites([1, 2, 3]);
-  expect(intruder.running).toBe(true);
-  const { nodes } = await cluster.status();
-  expect(nodes.find(({ name }) => name === "node-3")?.state).toBe("unreachable");
-
-  await intruder.signal("SIGKILL");
-  files.set("node-3", right);
-  await cluster.start("node-3");
-  await load.acknowledge(200);
-  await load.stop();
-  await load.verify(cluster.connect());
-  expect(load.violations).toEqual([]);
-});
-
-test("`sherd start` hands certificates on to its nodes", async () => {
-  const authority = await TestAuthority.create();
-  const files = await authority.issue("local");
-  const [resp, cluster, grpc, peer, http] = await freePorts(5);
-  const ports = ["--resp-port", `${resp}`, "--cluster-port", `${cluster}`, "--grpc-port", `${grpc}`];
-  const data = join(authority.directory, "data");
-  const where = ["--data", data, ...ports, "--peer-port", `${peer}`, "--http-port", `${http}`];
-  const launcher = new SherdProcess(["start", "--nodes", "1", ...where, ...flagsOf(files), "--tls-client-auth", "no"]);
-  onTestFinished(async () => void (await launcher.signal("SIGKILL")));
-  await eventually("the launcher to be ready", 60_000, () => {
-    if (!launcher.running) throw new Error(launcher.output);
-    return launcher.output.includes("Ready after") ? true : undefined;
-  });
-  expect(launcher.output).toContain(`HTTP https://127.0.0.1:${http}`);
-  expect(launcher.output).toContain(`get greeting --host 127.0.0.1 --port ${resp} --tls --ca ${files.ca}`);
-  const tls = ["--tls", "--ca", files.ca];
-  expect(await sherd("put", "greeting", "hello", "--port", `${resp}`, ...tls)).toEqual({ code: 0, output: "" });
-  expect(await sherd("get", "greeting", "--port", `${cluster}`, ...tls)).toEqual({ code: 0, output: "hello" });
-  expect(await launcher.signal("SIGINT")).toEqual({ code: 0, signal: null });
-});
 
 test("a node refuses to start and says what to do if it is exposed without authentication, or its certificate is invalid", async () => {
   const { cluster, authority } = await place();

@@ -2,6 +2,7 @@ import { encodeCommand } from "@sherd/client/protocol";
 import fc from "fast-check";
 import { concatBytes, latin1Bytes } from "sherd/core/base";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { scaled } from "../../server/src/core/base/testing/scale.ts";
 import { Asker, RedisOracle, redisVersion } from "../../server/src/core/execution/commands/testing/redis.ts";
 import { shown } from "../../server/src/core/execution/commands/testing/rows.ts";
 import { Scenario } from "./testing/scenario.ts";
@@ -14,7 +15,7 @@ const CLIENTS = 6;
 /** The time in which a step's commands are answered. All steps fit into one second, so no request is renewed. */
 const STEP_MS = 60;
 const STEPS_MAX = 14;
-const SEQUENCES = Number(process.env["SEQUENCES"] ?? 20);
+const SEQUENCES = scaled(10);
 
 /** A client sends a blocking command, or the writer sends commands as a pipeline, a transaction or a script. */
 type Step =

@@ -1,6 +1,7 @@
 import { type Slot, slot } from "sherd/core/base";
 import { FLUSH } from "sherd/core/execution/state-machine";
 import { expect, test } from "vitest";
+import { seedsFrom } from "../../server/src/core/base/testing/scale.ts";
 import type { SimHost } from "./node/index.ts";
 import { Scenario } from "./testing/scenario.ts";
 
@@ -12,7 +13,7 @@ const keysOf = (scenario: Scenario): (number | undefined)[] =>
   scenario.cluster.hosts.map(({ node }) => node?.replicaOf(scenario.group)?.stateMachine.keyspace.keys);
 
 /** After each crash, the checkers compare the stored rows with the result of replaying the log. */
-test.each([11n, 12n, 13n])(
+test.each(seedsFrom(11n, 1))(
   "a shard is emptied again and again while its nodes lose power: what they find is of one generation (seed %d)",
   (seed) => {
     const scenario = new Scenario(seed);

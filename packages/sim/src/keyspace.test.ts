@@ -2,6 +2,7 @@ import { latin1, type Slot, slot } from "sherd/core/base";
 import type { CommandSpec, Reply } from "sherd/core/execution/commands";
 import { decodeKeyPageReply, encodeKeyPageRequest, FLUSH, KEY_PAGE } from "sherd/core/execution/state-machine";
 import { expect, test } from "vitest";
+import { seedsFrom } from "../../server/src/core/base/testing/scale.ts";
 import { checkKey, describe as describeOperation, Histories, type Operation } from "./checkers/index.ts";
 import type { SimHost } from "./node/index.ts";
 import { Scenario } from "./testing/scenario.ts";
@@ -58,7 +59,7 @@ function flushed(histories: Histories, key: string): Operation {
   return Object.assign(operation, { value: null });
 }
 
-test.each([2n, 3n, 5n])(
+test.each(seedsFrom(2n, 1))(
   "a flush that nodes forward and retry happens once, at one moment for every key (seed %d)",
   (seed) => {
     const scenario = new Troubled(seed);
@@ -104,10 +105,9 @@ test.each([2n, 3n, 5n])(
       expect(verdict.linearizable, `${key}\n${stuck}\n\n${history.map(describeOperation).join("\n")}`).toBe(true);
     }
   },
-  120_000,
 );
 
-test.each([1n, 2n, 3n, 4n])(
+test.each(seedsFrom(1n, 1))(
   "scans terminate and return every stable key while leaders change and lose power (seed %d)",
   (seed) => {
     const scenario = new Troubled(seed);

@@ -2,6 +2,7 @@ import { keySlot } from "@sherd/client/protocol";
 import { groupId, latin1Bytes, slot } from "sherd/core/base";
 import { type CommandSpec, commandByName } from "sherd/core/execution/commands";
 import { expect, test } from "vitest";
+import { seedsFrom } from "../../server/src/core/base/testing/scale.ts";
 import { Cluster } from "./cluster.ts";
 import type { Sabotage, SimHost } from "./node/index.ts";
 import { World } from "./world/index.ts";
@@ -36,10 +37,8 @@ function write(host: SimHost, key: string): void {
   host.process?.run(() => host.node?.execute({ spec, args, ...at, complete: () => {} }));
 }
 
-test("a node that lacks all its shards is sent one snapshot for each, though it takes one at a time", {
-  timeout: 60_000,
-}, () => {
-  for (let seed = 1n; seed <= 3n; seed += 1n) {
+test("a node that lacks all its shards is sent one snapshot for each, though it takes one at a time", () => {
+  for (const seed of seedsFrom(1n, 1)) {
     const world = new World(seed);
     const cluster = slowCluster(world);
     const [first, , behind] = cluster.hosts as [SimHost, SimHost, SimHost];

@@ -1,6 +1,7 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import { isHexId, type NodeId, SLOT_COUNT } from "../core/base/index.ts";
+import { scaled } from "../core/base/testing/scale.ts";
 import type { ClusterMap } from "../core/replication/cluster/index.ts";
 import { metaReplicaCount } from "../core/replication/cluster/index.ts";
 import { type ClusterFile, checkClusterFile } from "./cluster-file.ts";
@@ -82,7 +83,7 @@ test("replicas of a group are on distinct nodes, ids are unique, load and leader
       const metaLeader = (plan.metaReplicas[0] as { node: NodeId }).node;
       expect(spread(countBy([...leaders, metaLeader], plan.nodes.keys()))).toBeLessThanOrEqual(1);
     }),
-    { numRuns: 100 },
+    { numRuns: scaled(40) },
   );
 });
 

@@ -5,12 +5,13 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import fc from "fast-check";
 import { expect, test } from "vitest";
+import { scaled } from "../../../server/src/core/base/testing/scale.ts";
 import { type Command, checkKey, type Operation } from "./index.ts";
 import { expiriesOf } from "./models.ts";
 import { explainable, mutated, SUBJECTS } from "./testing/arbitrary.ts";
 
 const directory = fileURLToPath(new URL("../../porcupine", import.meta.url));
-const HISTORIES = 400;
+const HISTORIES = scaled(100);
 /** The same histories every time; large enough that the searches have to go back. */
 const SEED = 20_261_122;
 const LENGTH_MAX = 16;
@@ -60,7 +61,7 @@ function partOf(operation: Operation | Command): object {
 
 const asCommand = (command: Command): object => ({ kind: command.kind, ...partOf(command) });
 
-test("Porcupine gives the same verdicts", { timeout: 300_000 }, (context) => {
+test("Porcupine gives the same verdicts", { timeout: scaled(300_000) }, (context) => {
   const into = mkdtempSync(join(tmpdir(), "sherd-porcupine-"));
   try {
     const judge = buildJudge(into);

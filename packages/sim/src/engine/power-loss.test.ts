@@ -1,4 +1,5 @@
 import { expect, test } from "vitest";
+import { seedsFrom } from "../../../server/src/core/base/testing/scale.ts";
 import type { CrashKind } from "../node/process.ts";
 import { WorkingStore } from "./testing/working-store.ts";
 
@@ -31,7 +32,7 @@ function workUntilCrash(store: WorkingStore, kind: CrashKind): void {
   store.process.crash(kind);
 }
 
-const SEEDS = [1n, 2n, 3n, 4n];
+const SEEDS = seedsFrom(1n, 1);
 const ROUNDS = 40;
 /** The sizes from which batches bypass the log and become tables: no batch, and about half of them. */
 const OWN_TABLES = [Number.POSITIVE_INFINITY, 12_000];

@@ -1,6 +1,7 @@
 import { RespError, type RespValue } from "@sherd/client/protocol";
 import { latin1 } from "sherd/core/base";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { scaled } from "../../../server/src/core/base/testing/scale.ts";
 import { RedisOracle, redisVersion } from "../../../server/src/core/execution/commands/testing/redis.ts";
 import {
   execute,
@@ -18,7 +19,7 @@ import { CollectionRequests, HOME_DATABASE } from "./collection-requests.ts";
 const version = redisVersion();
 if (version === undefined) console.warn("SKIPPED: the simulator's model compared with Redis; no redis-server 7 here");
 
-const SEEDS = Number(process.env["SEEDS"] ?? 12);
+const SEEDS = scaled(12);
 const REQUESTS = 400;
 
 function seenOf(value: RespValue): Seen {

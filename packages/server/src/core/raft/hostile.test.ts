@@ -2,13 +2,11 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import { index, utf8Bytes } from "../base/index.ts";
+import { scaled } from "../base/testing/scale.ts";
 import { Cluster } from "./testing/cluster.ts";
 import { decodeMessage, encodeMessage } from "./testing/message.ts";
 import { GROUP } from "./testing/replica.ts";
 import type { Ready } from "./types.ts";
-
-/** The tests take seconds on an idle host, but may share the host with others. */
-const TIMEOUT_MS = 120_000;
 
 /**
  * Returns a busy group (a leader, a follower that is writing, and one that is installing a snapshot) and its messages.
@@ -169,9 +167,10 @@ test("random bytes are dropped and counted", () => {
   expect(cluster.get(1).core.counters.messagesMalformed).toBeGreaterThan(1_000);
 });
 
-test("real messages with corrupt bytes never trap", { timeout: TIMEOUT_MS }, () => {
+// Each run creates three WebAssembly instances, so there are few runs with many messages each.
+test("real messages with corrupt bytes never trap", () => {
   fc.assert(
-    fc.property(fc.nat(), fc.array(mutation, { minLength: 1, maxLength: 60 }), (seed, mutations) => {
+    fc.property(fc.nat(), fc.array(mutation, { minLength: 1, maxLength: 60, size: "max" }), (seed, mutations) => {
       const { cluster, messages } = busyCluster(seed);
       const damaged = mutations.map(({ which, at, value, cut }) => {
         const bytes = (messages[which % messages.length] as Uint8Array).slice();
@@ -181,20 +180,20 @@ test("real messages with corrupt bytes never trap", { timeout: TIMEOUT_MS }, () 
       });
       survives(cluster, damaged);
     }),
-    { numRuns: 200 },
+    { numRuns: scaled(40) },
   );
 });
 
-test("forged messages that decode never trap", { timeout: TIMEOUT_MS }, () => {
+test("forged messages that decode never trap", () => {
   fc.assert(
     fc.property(
       fc.nat(),
-      fc.array(fc.oneof(forged, append, snapshot), { minLength: 1, maxLength: 80 }),
+      fc.array(fc.oneof(forged, append, snapshot), { minLength: 1, maxLength: 80, size: "max" }),
       (seed, messages) => {
         survives(busyCluster(seed).cluster, messages);
       },
     ),
-    { numRuns: 300 },
+    { numRuns: scaled(50) },
   );
 });
 

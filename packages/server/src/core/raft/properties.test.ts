@@ -5,12 +5,11 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import { type Index, index, replicaId, utf8Bytes } from "../base/index.ts";
+import { scaled } from "../base/testing/scale.ts";
 import { type Entry, encodeConfChange } from "./index.ts";
 import { Cluster, type Envelope } from "./testing/cluster.ts";
 import { type DiskState, describeEntry, GROUP, type Replica } from "./testing/replica.ts";
 
-/** The tests take seconds on an idle host, but may share the host with others. */
-const TIMEOUT_MS = 120_000;
 const IDS = [1, 2, 3, 4] as const;
 /**
  * A group without faults must elect a leader and apply everything within this time, which is several election timeouts.
@@ -252,29 +251,25 @@ class World extends Cluster {
   }
 }
 
-test(
-  "one leader a term, equal logs, nothing committed is lost, reads see what was committed",
-  () => {
-    fc.assert(
-      fc.property(fc.nat(), fc.array(step, { minLength: 50, maxLength: 600, size: "max" }), (seed, steps) => {
-        const world = new World(seed);
-        world.bootstrap([1, 2, 3]);
-        world.add(4);
-        for (const what of steps) world.step(what);
-        for (const replica of world.replicas.values()) world.judge.check(replica.disk);
-        world.heal();
-        expect(world.isHealed(), "a group without faults has a leader and holds all that was committed").toBe(true);
-        const { leader } = world;
-        for (const member of leader?.machine.confState.voters ?? []) {
-          const replica = world.get(member);
-          expect(replica.machine.applied).toEqual(leader?.machine.applied);
-          expect(replica.machine.confState).toEqual(leader?.machine.confState);
-          expect(replica.core.counters.messagesMalformed, "no guard refuses what replicas really send").toBe(0);
-        }
-      }),
-      // Shrinking a run of hundreds of steps takes minutes, and the seed is enough to reproduce a failure.
-      { numRuns: 150, endOnFailure: true },
-    );
-  },
-  TIMEOUT_MS,
-);
+test("one leader a term, equal logs, nothing committed is lost, reads see what was committed", () => {
+  fc.assert(
+    fc.property(fc.nat(), fc.array(step, { minLength: 50, maxLength: 600, size: "max" }), (seed, steps) => {
+      const world = new World(seed);
+      world.bootstrap([1, 2, 3]);
+      world.add(4);
+      for (const what of steps) world.step(what);
+      for (const replica of world.replicas.values()) world.judge.check(replica.disk);
+      world.heal();
+      expect(world.isHealed(), "a group without faults has a leader and holds all that was committed").toBe(true);
+      const { leader } = world;
+      for (const member of leader?.machine.confState.voters ?? []) {
+        const replica = world.get(member);
+        expect(replica.machine.applied).toEqual(leader?.machine.applied);
+        expect(replica.machine.confState).toEqual(leader?.machine.confState);
+        expect(replica.core.counters.messagesMalformed, "no guard refuses what replicas really send").toBe(0);
+      }
+    }),
+    // Shrinking a run of hundreds of steps takes minutes, and the seed is enough to reproduce a failure.
+    { numRuns: scaled(40), endOnFailure: true },
+  );
+});

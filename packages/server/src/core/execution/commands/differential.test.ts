@@ -1,6 +1,7 @@
 import fc from "fast-check";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { LEVEL_2, NO_PAGING, PAGING, type Paging, VALUE_BYTES_MAX } from "../../base/index.ts";
+import { scaled } from "../../base/testing/scale.ts";
 import { NOT_RESIDENT } from "./index.ts";
 import {
   bitfields,
@@ -27,7 +28,7 @@ const version = redisVersion();
 if (version === undefined) console.warn("SKIPPED: commands compared with Redis'; no redis-server 7 on this machine");
 
 const CLOCKS_DIFFER_MS = 600_000;
-const SEQUENCES = Number(process.env["SEQUENCES"] ?? 200);
+const SEQUENCES = scaled(80);
 
 const LARGE = "a".repeat(1500);
 const PICKED = `

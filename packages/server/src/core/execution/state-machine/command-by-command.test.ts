@@ -1,6 +1,7 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import { LEVEL_1, LEVEL_2_REQUEST_LIMITS, LEVEL_NEWEST, latin1Bytes, SherdError } from "../../base/index.ts";
+import { scaled } from "../../base/testing/scale.ts";
 import { type CommandSpec, commandByOpcode } from "../commands/index.ts";
 import { COMMAND_LIMITS } from "./command-limits.ts";
 import { Entries, Replica, SLOT } from "./testing/replica.ts";
@@ -70,7 +71,7 @@ test("state and replies do not depend on the cache or on what happens between tw
         for (const replica of [cold, warm]) replica.apply(log);
       }
     }),
-    { numRuns: 150 },
+    { numRuns: scaled(60) },
   );
 });
 

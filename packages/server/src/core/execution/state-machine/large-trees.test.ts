@@ -1,5 +1,6 @@
 import fc from "fast-check";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { scaled } from "../../base/testing/scale.ts";
 import { inAnyOrder } from "../commands/testing/as-redis.ts";
 import { RedisOracle, redisVersion } from "../commands/testing/redis.ts";
 import { Entries, Replica } from "./testing/replica.ts";
@@ -85,7 +86,7 @@ describe.skipIf(version === undefined)("collections with thousands of elements b
     );
     const line = fc.oneof(...FAMILIES[family].map(lineOf));
     const entry = fc.tuple(fc.array(line, { minLength: 1, maxLength: 25 }), below(3), below(8));
-    for (const [lines, exec, flush] of fc.sample(entry, { numRuns: 120, seed: 7 })) {
+    for (const [lines, exec, flush] of fc.sample(entry, { numRuns: scaled(60), seed: 7 })) {
       await ask(lines, exec === 0);
       if (flush === 0) replica.flush();
     }

@@ -1,5 +1,6 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
+import { scaled } from "../../base/testing/scale.ts";
 import { Entries, Replica } from "./testing/replica.ts";
 
 const KEYS = ["a", "b"];
@@ -89,6 +90,6 @@ test("a reference to a large value stays intact when the value is appended to or
       for (const each of KEYS) expect(replica.read(`get ${each}`) === model.get(each)).toBe(true);
       replica.expectRepliesToStay();
     }),
-    { numRuns: 25 },
+    { numRuns: scaled(12) },
   );
 });

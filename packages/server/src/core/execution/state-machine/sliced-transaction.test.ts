@@ -1,5 +1,6 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
+import { scaled } from "../../base/testing/scale.ts";
 import { COMMAND_LIMITS } from "./command-limits.ts";
 import { Entries, Replica } from "./testing/replica.ts";
 
@@ -88,7 +89,7 @@ test("a time-sliced EXEC has the same effects and replies as an uninterrupted on
       expect(inParts.machine.keyspace.database(0)).toEqual(whole.machine.keyspace.database(0));
       inParts.expectRepliesToStay();
     }),
-    { numRuns: 30 },
+    { numRuns: scaled(15) },
   );
 });
 

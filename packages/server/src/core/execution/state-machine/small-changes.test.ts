@@ -1,6 +1,7 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import { latin1, latin1Bytes } from "../../base/index.ts";
+import { scaled } from "../../base/testing/scale.ts";
 import type { RangeResult } from "../../env/index.ts";
 import { keyspaceStart } from "../../storage/store/layout.ts";
 import { commandByName } from "../commands/index.ts";
@@ -92,6 +93,6 @@ test.each([
       });
       expect(one).toEqual(other);
     }),
-    { numRuns: 20 },
+    { numRuns: scaled(7) },
   );
 });

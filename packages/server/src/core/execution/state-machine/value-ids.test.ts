@@ -1,6 +1,7 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import { LEVEL_2 } from "../../base/index.ts";
+import { scaled } from "../../base/testing/scale.ts";
 import { RowClass } from "../../storage/store/layout.ts";
 import { Entries, Replica } from "./testing/replica.ts";
 
@@ -107,7 +108,7 @@ test.each(Object.entries(SHARED))("values that share an id do not corrupt each o
       expect([upgraded.pagesLeft("a b c d"), sound.pagesLeft("a b c d")]).toEqual([0, 0]);
     }),
     {
-      numRuns: 60,
+      numRuns: scaled(15),
       examples: [[["rpoplpush b c", `lpush b ${elements("y", 3, LONG)}`, `lpush c ${elements("z", 3, LONG)}`]]],
     },
   );

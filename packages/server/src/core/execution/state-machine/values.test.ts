@@ -1,6 +1,7 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import { latin1, latin1Bytes } from "../../base/index.ts";
+import { scaled } from "../../base/testing/scale.ts";
 import { keyspaceStart, RowClass } from "../../storage/store/layout.ts";
 import { commandByName } from "../commands/index.ts";
 import { KEYS } from "../commands/testing/random-commands.ts";
@@ -91,7 +92,7 @@ test.each([
         expect(replica.rowsOf(RowClass.fieldExpiry)).toBe(0);
       }
     }),
-    { numRuns: 12 },
+    { numRuns: scaled(6) },
   );
 });
 
@@ -168,7 +169,7 @@ test.each(
       }
       replica.expectRepliesToStay();
     }),
-    { numRuns: 10 },
+    { numRuns: scaled(4) },
   );
 });
 

@@ -1,6 +1,7 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import { groupId, latin1Bytes, slot } from "../../base/index.ts";
+import { scaled } from "../../base/testing/scale.ts";
 import { keysOf, needsCoordinator, type Reply, slotOfKey } from "../../execution/commands/index.ts";
 import { bitmaps, type Command, keys, sequenceOf, strings } from "../../execution/commands/testing/random-commands.ts";
 import { anyOnStreams } from "../../execution/commands/testing/random-streams.ts";
@@ -10,7 +11,7 @@ import { Opcode } from "../../execution/state-machine/index.ts";
 import { type Job, type Parsed, parse, TestCluster } from "./testing/cluster.ts";
 import { TestShard } from "./testing/shard.ts";
 
-const RUNS = Number(process.env["SEQUENCES"] ?? 6);
+const RUNS = scaled(6);
 /** These depend on the command's position in a log, or on the cache. */
 const UNPREDICTABLE = /^(spop|srandmember|hrandfield|zrandmember|randomkey|object|memory)$/;
 /** The keys a, b, c and d lie in different shards. */

@@ -2,6 +2,7 @@ import { keySlot } from "@sherd/client/protocol";
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import { FLUSH_AGE_MS, latin1, SMALL_SLOT_KEYS, slot, utf8Bytes } from "../../base/index.ts";
+import { scaled } from "../../base/testing/scale.ts";
 import { needsCoordinator, type Reply } from "../../execution/commands/index.ts";
 import { shown } from "../../execution/commands/testing/rows.ts";
 import {
@@ -188,7 +189,7 @@ test("a scan terminates and returns every key that exists throughout, despite wr
       }
       expect(stays.filter((key) => !seen.has(key))).toEqual([]);
     }),
-    { numRuns: 60 },
+    { numRuns: scaled(25) },
   );
 });
 

@@ -1,6 +1,7 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import { type GroupId, groupId, index, term } from "../../base/index.ts";
+import { scaled } from "../../base/testing/scale.ts";
 import type { Entry } from "../../raft/index.ts";
 import type { Log } from "./index.ts";
 import { apply, difference, lastOf, type Model, type Operation, partsOf, released } from "./testing/model.ts";
@@ -187,8 +188,7 @@ class Owner {
   }
 }
 
-/** Set for a long search: `SHERD_PROPERTY_RUNS=2000 npx vitest run …`. */
-const RUNS = { numRuns: Number(process.env["SHERD_PROPERTY_RUNS"] ?? 50) };
+const RUNS = { numRuns: scaled(50) };
 
 test("under random operations and crashes, acknowledged entries survive, none is invented, and callbacks keep their order", () => {
   const seen = { carries: 0, reused: 0, cuts: 0, restarts: 0 };

@@ -1,6 +1,7 @@
 import fc from "fast-check";
 import { afterAll, beforeAll, describe, test } from "vitest";
 import { PAGING, type Paging } from "../../../base/index.ts";
+import { scaled } from "../../../base/testing/scale.ts";
 import { compareOnWire, compareValues } from "../testing/as-redis.ts";
 import { type Command, sequenceOf } from "../testing/random-commands.ts";
 import { groupsOfConsumers, streams } from "../testing/random-streams.ts";
@@ -24,7 +25,7 @@ const newer = valkeyVersion();
 if (newer === undefined)
   console.warn("SKIPPED: streams and field TTLs compared with Valkey's; no valkey-server 9 on this machine");
 
-const SEQUENCES = Number(process.env["SEQUENCES"] ?? 60);
+const SEQUENCES = scaled(24);
 
 /** With these sizes, every long element has several overflow pages. */
 const SPLIT: Paging = { ...PAGING, rowBytesMax: 128 };

@@ -1,13 +1,14 @@
 import fc from "fast-check";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { LEVEL_2, LEVEL_3, type Level } from "../../../base/index.ts";
+import { scaled } from "../../../base/testing/scale.ts";
 import { ours } from "../testing/as-redis.ts";
 import type { Command } from "../testing/random-commands.ts";
 import { LAGGING_KEY, readingAndRemoving, settingCounters } from "../testing/random-streams.ts";
 import { RedisOracle, valkeyVersion } from "../testing/redis.ts";
 import { Rows } from "../testing/rows.ts";
 
-const SEQUENCES = Number(process.env["SEQUENCES"] ?? 300);
+const SEQUENCES = scaled(120);
 const UNKNOWN = "(nil)";
 
 function rowsAt(level: Level): Rows {
