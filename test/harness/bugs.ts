@@ -1,8 +1,8 @@
 import { expect, test } from "vitest";
 import { findBug, runSound } from "../../packages/sim/src/bugs/find.ts";
-import { type Bug, engineOf } from "../../packages/sim/src/bugs/index.ts";
+import { type Bug, settingOf } from "../../packages/sim/src/bugs/index.ts";
 
-/** The number of seeds to try for each bug, starting with the seed that first found the bug. */
+/** The number of seeds to try for each bug, starting with the seed that the bug names. */
 const SEEDS_MAX = 40;
 
 /**
@@ -15,7 +15,7 @@ export function testBugs(bugs: readonly Bug[]): void {
     const found = findBug(bug, bug.foundBySeed, SEEDS_MAX);
     if (found === undefined) return expect.unreachable(`not found by ${SEEDS_MAX} seeds`);
     console.log(`${bug.name}: seed ${found.seed}: ${found.violation?.invariant}`);
-    const run = `${bug.profile} ${engineOf(bug)} ${found.seed}`;
+    const run = `${JSON.stringify(settingOf(bug))} ${found.seed}`;
     if (sound.has(run)) return;
     // The control run shows that the bug causes the violation, and not the simulator.
     expect(runSound(bug, found.seed)).toMatchObject({ violation: undefined, undecided: 0 });

@@ -1,4 +1,4 @@
-import { bugByName, commandNamesOf, engineOf } from "./bugs/index.ts";
+import { bugByName, settingOf } from "./bugs/index.ts";
 import type { Job, Outcome } from "./jobs.ts";
 import { failureReport } from "./report.ts";
 import { type RunOptions, type RunResult, runSeed } from "./run.ts";
@@ -10,9 +10,9 @@ export function optionsOf(job: Job): RunOptions {
     steps: job.steps,
     nodes: job.nodes,
     shards: job.shards,
-    profile: job.profile,
-    engine: job.engine ?? (bug === undefined ? undefined : engineOf(bug)),
-    ...(bug === undefined ? {} : { sabotage: bug.make(), commandNames: commandNamesOf(bug) }),
+    ...(bug && { ...settingOf(bug), sabotage: bug.make() }),
+    ...(job.profile !== undefined && { profile: job.profile }),
+    ...(job.engine !== undefined && { engine: job.engine }),
     ...(job.onlyFaults === undefined ? {} : { onlyFaults: new Set(job.onlyFaults) }),
   };
 }

@@ -120,7 +120,8 @@ export function drawProfile(random: Random, name = "default"): Profile {
 function drawMoveLimits(random: Random): MoveLimits {
   if (random.chance(0.25)) return { ...MOVE_LIMITS, chunkBytes: 8 * KIB };
   return {
-    ...MOVE_LIMITS,
+    rangeBytes: random.stream("range").pick([2, 20, 1_000]) * KIB,
+    gcItemsMax: random.stream("garbage").pick([1, 1_000, 1_000]),
     chunkBytes: random.pick([1, 8]) * KIB,
     chunkRowsMin: random.pick([1, 4]),
     chunkRowsMax: random.pick([4, 32]),

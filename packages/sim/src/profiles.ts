@@ -153,7 +153,7 @@ export const PROFILES: Readonly<Record<string, ProfileKind>> = {
     network: "any",
     leveldb: 0.3,
     everyMs: [1_000, 6_000],
-    targeted: { "at a move's step": 1, "flush during a move": 0.5, "answers lost": 0.3 },
+    targeted: { "at a move's step": 1, "flush during a move": 0.7, "answers lost": 0.3 },
     transactions: 0.5,
     repeaters: { share: 0.8, count: 2 },
     moves: 1,

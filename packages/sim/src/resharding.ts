@@ -1,6 +1,6 @@
-import { type GroupId, SLOT_COUNT, type SlotRange } from "sherd/core/base";
-import type { Reply } from "sherd/core/execution/commands";
-import { IMPORT_ROWS_GROWING } from "sherd/core/execution/state-machine";
+import { type GroupId, SLOT_COUNT, type Slot, type SlotRange } from "sherd/core/base";
+import { OK, type Reply } from "sherd/core/execution/commands";
+import { IMPORT_ROWS_GROWING, Opcode } from "sherd/core/execution/state-machine";
 import type { Node } from "sherd/core/node";
 import {
   allShardsOf,
@@ -10,6 +10,7 @@ import {
   type ReshardOrder,
   type SlotAssignment,
 } from "sherd/core/replication/cluster";
+import type { Replica } from "sherd/core/replication/replica";
 import type { Handovers } from "./checkers/index.ts";
 import type { SimHost, SimProcess } from "./node/index.ts";
 import { type Random, Violation, type World } from "./world/index.ts";
@@ -18,10 +19,13 @@ const STEP_MS = [10, 100] as const;
 const SHARDS_MAX = 4;
 /** A range reaches this many slots beyond a slot in use, on each side. */
 const RANGE_MARGINS = [0, 40, 40, 1_000] as const;
+const FAVOURITE_PROBABILITY = 0.75;
 const BYTES_PER_SECOND = [50_000, 10_000_000, 10_000_000, 10_000_000] as const;
 /** Small ranges are copied within milliseconds. Delays give the clients time to change rows that have been copied. */
 const CHUNK_DELAY_MS = [20, 200] as const;
 const CHUNK_DELAY_PROBABILITY = 0.3;
+/** A leader collects garbage within a tick. Without most of these steps, garbage is left at handovers. */
+const COLLECTION_PROBABILITY = 0.1;
 const POLL_MS = 100;
 /** After the faults, an order must end or have its next handover within this time. */
 const PROGRESS_MS = 60_000;
@@ -37,10 +41,13 @@ export class Resharding {
   readonly #hosts: () => readonly SimHost[];
   /** The requests that have no reply yet. */
   readonly #open: Set<{ readonly host: SimHost; readonly process: SimProcess }> = new Set();
-  readonly #delayed: WeakSet<Node> = new WeakSet();
+  readonly #delayed: WeakSet<Node | Replica> = new WeakSet();
+  readonly #favourite: Slot | undefined;
   #isOver = false;
 
-  constructor(world: World, handovers: Handovers, hosts: () => readonly SimHost[]) {
+  /** Most ranges contain the slot `favourite`, if there is one. */
+  constructor(world: World, handovers: Handovers, hosts: () => readonly SimHost[], favourite: Slot | undefined) {
+    this.#favourite = favourite;
     this.#world = world;
     this.#random = world.random.stream("resharding");
     this.#handovers = handovers;
@@ -50,7 +57,10 @@ export class Resharding {
   start(): void {
     this.#world.after(this.#random.between(...STEP_MS), () => {
       if (this.#isOver) return;
-      for (const host of this.#hosts()) this.#delayChunks(host);
+      for (const host of this.#hosts()) {
+        this.#delayChunks(host);
+        for (const replica of host.node?.replicas() ?? []) this.#delayCollection(host, replica);
+      }
       this.#step(this.#random.pick(this.#hosts()));
       this.start();
     });
@@ -74,6 +84,19 @@ export class Resharding {
         node.requestIteration();
       };
       this.#world.after(this.#random.between(...CHUNK_DELAY_MS), () => process?.run(send));
+    };
+  }
+
+  /** Wraps the replica's writes, once. The leader repeats a step of garbage collection that has had no effect. */
+  #delayCollection({ process }: SimHost, replica: Replica): void {
+    if (this.#delayed.has(replica)) return;
+    this.#delayed.add(replica);
+    const { requests } = replica;
+    const submitWrite = requests.submitWrite.bind(requests);
+    requests.submitWrite = (request, args) => {
+      const isCollection = request.spec.opcode === Opcode.collectPages;
+      if (!isCollection || this.#isOver || this.#random.chance(COLLECTION_PROBABILITY)) submitWrite(request, args);
+      else this.#world.after(0, () => process?.run(() => request.complete(OK)));
     };
   }
 
@@ -102,7 +125,8 @@ export class Resharding {
   /** Slot 0 is special, because the garbage collection queues are stored in it. */
   #drawMove(map: ClusterMap): { readonly range: SlotRange; readonly to: GroupId } {
     const [random, { recentSlots }] = [this.#random, this.#handovers];
-    const slot = recentSlots.length === 0 || random.chance(0.1) ? 0 : random.pick(recentSlots);
+    const recent = recentSlots.length === 0 || random.chance(0.15) ? 0 : random.pick(recentSlots);
+    const slot = random.chance(FAVOURITE_PROBABILITY) ? (this.#favourite ?? recent) : recent;
     const margin = random.pick(RANGE_MARGINS);
     const owner = layoutOf(map).find(({ to }) => to >= slot)?.group as GroupId;
     const others = allShardsOf(map).filter(({ group }) => group !== owner && group !== coordinatorOf(map));

@@ -23,6 +23,7 @@ import {
   ATOMIC_KEYS,
   FUZZED_KEYS,
   ModelledClients,
+  MovingKeyClients,
   makeClients,
   Recorder,
   STREAM_KEY,
@@ -44,6 +45,8 @@ export interface RunOptions {
   readonly profile?: string | undefined;
   /** The names of the commands that the fuzzing clients send. Drawn from the seed by default. */
   readonly commandNames?: readonly string[] | undefined;
+  /** If true, the cluster starts at the newest format level. Otherwise that is drawn from the seed. */
+  readonly startsNew?: boolean;
   /** If set, only the faults with these ordinals are injected. */
   readonly onlyFaults?: ReadonlySet<number> | undefined;
   readonly print?: (line: string) => void;
@@ -79,6 +82,8 @@ const SPARES = 3;
 /** The share of the steps that the workloads over several shards must get, unless the run has lasted this long. */
 const TRANSACTION_STEPS_MIN = 0.15;
 const TRANSACTIONS_WAIT_MS = 10_000;
+/** The share of the runs with moves in which clients aim at a moving slot. The others may have FLUSHALL. */
+const MOVING_KEYS_PROBABILITY = 0.85;
 /** Keys that have no recorded history. */
 const OTHER_KEYS: ReadonlySet<string> = new Set([...FUZZED_KEYS, ...ATOMIC_KEYS, STREAM_KEY]);
 
@@ -115,6 +120,7 @@ class Run {
   readonly #members: Members | undefined;
   /** Undefined if no slots move in this run. */
   readonly #resharding: Resharding | undefined;
+  readonly #movingKeys: MovingKeyClients | undefined;
   #undecided = 0;
   #history: readonly Operation[] = [];
 
@@ -126,7 +132,7 @@ class Run {
     const members = this.#profile.members && nodes === COPIES;
     // Runs with membership changes start at the newest format level.
     const newMarks =
-      members || ((this.#hasTransactions || this.#hasMoves) && this.#profile.startsNew)
+      members || options.startsNew === true || ((this.#hasTransactions || this.#hasMoves) && this.#profile.startsNew)
         ? NEW_MARKS
         : RollingUpgrade.marksOf(this.#world.random);
     const spares = members ? SPARES : 0;
@@ -137,17 +143,18 @@ class Run {
     this.#members = members
       ? new Members(this.#world, this.#cluster.hosts, this.#cluster.spares, this.#profile.rivals)
       : undefined;
-    this.#resharding = this.#hasMoves
-      ? new Resharding(this.#world, this.#cluster.handovers, () => this.#intactHosts)
-      : undefined;
     this.#recorder = this.#cluster.recorder;
+    this.#movingKeys = this.#movingKeyClients();
+    this.#resharding = this.#hasMoves
+      ? new Resharding(this.#world, this.#cluster.handovers, () => this.#intactHosts, this.#movingKeys?.slot)
+      : undefined;
     const isOlder = newMarks.marked < LEVEL_NEWEST;
     this.#upgrade = isOlder
       ? new RollingUpgrade(this.#world, this.#hosts, !this.#profile.calm, newMarks.marked)
       : undefined;
     this.#clients = makeClients(this.#world, this.#hosts, this.#recorder, {
       ...this.#profile,
-      transactions: this.#hasTransactions,
+      mayFlush: !this.#hasTransactions && this.#movingKeys === undefined,
       commandNames: options.commandNames,
     });
     this.#modelled = new ModelledClients(this.#world, {
@@ -188,6 +195,14 @@ class Run {
     return new TransactionClients(this.#world, { ...options, hosts: this.#hosts, recorder: this.#recorder });
   }
 
+  #movingKeyClients(): MovingKeyClients | undefined {
+    const isDrawn = this.#world.random.stream("has moving keys").chance(MOVING_KEYS_PROBABILITY);
+    if (!this.#hasMoves || (!isDrawn && this.#options.commandNames === undefined)) return undefined;
+    const { recorder, handovers } = this.#cluster;
+    const isLimited = this.#profile.sizes.command !== undefined;
+    return new MovingKeyClients(this.#world, { hosts: this.#hosts, recorder, handovers, isLimited });
+  }
+
   /** The members whose disks are intact. The other nodes need not be available, but must not serve wrong data. */
   get #intactHosts(): readonly SimHost[] {
     return (this.#members?.present ?? this.#hosts).filter(({ mayHaveLostData }) => !mayHaveLostData);
@@ -223,6 +238,7 @@ class Run {
     for (const client of this.#clients) client.start();
     this.#modelled.start();
     this.#transactions?.start();
+    this.#movingKeys?.start();
     this.#faults.start();
     this.#upgrade?.start();
     this.#members?.start();
@@ -238,6 +254,7 @@ class Run {
     this.#resharding?.end();
     this.#modelled.stop();
     this.#transactions?.stop();
+    this.#movingKeys?.stop();
     world.run(settledMs);
     if (this.#faults.budget.budgetExceeded) return this.#checkHistories();
     const recovery = new Recovery(world, this.#cluster, () => this.#intactHosts);
@@ -249,6 +266,7 @@ class Run {
     recovery.readEverything();
     this.#modelled.finish(this.#intactHosts);
     this.#transactions?.finish(this.#intactHosts);
+    this.#movingKeys?.finish(this.#intactHosts);
     recovery.awaitUnlocked();
     recovery.awaitEqualReplicas();
     recovery.compareReplicas();

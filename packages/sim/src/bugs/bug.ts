@@ -15,10 +15,18 @@ export interface Bug {
   readonly engine?: EngineKind;
   /** The commands that the fuzzing clients send in this bug's runs. Defaults to `USUAL`. */
   readonly commandNames?: readonly string[];
-  /** The first seed that found the bug when the bug was written. */
+  /** The bug exists only at the newest format level, so its runs start there. */
+  readonly startsNew?: true;
+  /** A seed that found the bug when it was last searched for. */
   readonly foundBySeed: bigint;
 }
 
-export const engineOf = ({ engine }: Bug): EngineKind => engine ?? "memory";
+/** What a bug's runs have in common, with and without the bug. */
+export type BugSetting = Required<Pick<Bug, "profile" | "engine" | "commandNames">> & { readonly startsNew: boolean };
 
-export const commandNamesOf = ({ commandNames }: Bug): readonly string[] => commandNames ?? USUAL;
+export const settingOf = ({ profile, engine = "memory", commandNames = USUAL, startsNew }: Bug): BugSetting => ({
+  profile,
+  engine,
+  commandNames,
+  startsNew: startsNew === true,
+});

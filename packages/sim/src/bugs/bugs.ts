@@ -87,14 +87,14 @@ export const bugs: readonly Bug[] = [
     what: "FLUSHDB deletes the keys of all databases",
     make: () => allDatabasesFlushed,
     profile: "crashes",
-    foundBySeed: 2n,
+    foundBySeed: 3n,
   },
   {
     name: "swaps-forgotten",
     what: "the effect of SWAPDB is lost at a restart",
     make: () => swapsForgotten,
     profile: "crashes",
-    foundBySeed: 1n,
+    foundBySeed: 3n,
   },
   {
     name: "log-early",

@@ -67,7 +67,7 @@ function confirmationsIgnored(): Sabotage {
   };
 }
 
-const MIXED = { profile: "transactions", commandNames: ["multi", "set"] } as const;
+const MIXED = { profile: "transactions", commandNames: ["multi", "set"], startsNew: true } as const;
 
 export const crossShardBugs: readonly Bug[] = [
   {
@@ -81,13 +81,16 @@ export const crossShardBugs: readonly Bug[] = [
       })),
     profile: "transactions",
     commandNames: ["multi", "rpush", "copy"],
+    startsNew: true,
     foundBySeed: 3n,
   },
   {
     name: "absent-key-unwatched",
     what: "a leader does not notice that a watched key was created, so EXEC commits if the key has been deleted again",
     make: () => patched(ShardKeyHistory, () => ({ stored: () => undefined })),
-    ...MIXED,
+    profile: "calm",
+    commandNames: ["set", "watch"],
+    startsNew: true,
     foundBySeed: 1n,
   },
   {
@@ -205,7 +208,7 @@ export const crossShardBugs: readonly Bug[] = [
     what: "an MGET over several shards ignores its second round, so it mixes two states",
     make: () => confirmationsIgnored(),
     ...MIXED,
-    foundBySeed: 1n,
+    foundBySeed: 3n,
   },
   {
     name: "read-ignores-prepared",

@@ -1,5 +1,5 @@
 import { type RunOptions, type RunResult, runSeed } from "../run.ts";
-import { type Bug, commandNamesOf, engineOf } from "./bug.ts";
+import { type Bug, settingOf } from "./bug.ts";
 
 /** The size of the runs that search for bugs. Larger runs would find most bugs with the first seed. */
 const RUN = { steps: 1_000, nodes: 3, shards: 2 } as const;
@@ -7,9 +7,7 @@ const RUN = { steps: 1_000, nodes: 3, shards: 2 } as const;
 const optionsOf = (bug: Bug, seed: bigint): RunOptions => ({
   ...RUN,
   seed,
-  profile: bug.profile,
-  engine: engineOf(bug),
-  commandNames: commandNamesOf(bug),
+  ...settingOf(bug),
 });
 
 /** Returns the first failing run among `seedsMax` seeds starting at `from`, or undefined if all of them pass. */

@@ -2,6 +2,7 @@ import { LARGE_REQUEST_LIMITS, LEVEL_2 } from "sherd/core/base";
 import type { CommandContext } from "sherd/core/execution/commands";
 import { replaceMethods, type Sabotage } from "../node/index.ts";
 import type { Bug } from "./bug.ts";
+import { inSpaces } from "./store-bugs.ts";
 
 /** Runs the named commands with a context in which `change` overrides some members. */
 const inTransactions = (change: Partial<CommandContext>, names: readonly string[]): Sabotage => ({
@@ -29,6 +30,7 @@ export const level3Bugs: readonly Bug[] = [
     }),
     profile: "calm",
     commandNames: ["set", "sherd.once"],
+    startsNew: true,
     foundBySeed: 1n,
   },
   {
@@ -37,6 +39,7 @@ export const level3Bugs: readonly Bug[] = [
     make: () => inTransactions({ lastSwapOf: () => 0 }, ["watch", "exec"]),
     profile: "calm",
     commandNames: ["set", "watch"],
+    startsNew: true,
     foundBySeed: 1n,
   },
   {
@@ -45,6 +48,7 @@ export const level3Bugs: readonly Bug[] = [
     make: () => inTransactions({ level: LEVEL_2 }, ["watch"]),
     profile: "calm",
     commandNames: ["set", "watch"],
+    startsNew: true,
     foundBySeed: 1n,
   },
   {
@@ -52,21 +56,19 @@ export const level3Bugs: readonly Bug[] = [
     what: "a connection starts its next command while a large write is still being logged in parts",
     make: () => ({ node: (node) => replaceMethods(node, { largeRequests: LARGE_REQUEST_LIMITS }) }),
     profile: "parts",
+    startsNew: true,
     foundBySeed: 2n,
   },
   {
     name: "staged-parts-not-stored",
     what: "the parts of a large write are kept only in memory, so a restart or a snapshot loses them",
-    make: () => ({
-      store(store) {
-        for (const keyspace of store.keyspaces) {
-          const put = keyspace.putSystem.bind(keyspace);
-          keyspace.putSystem = (name, bytes) => (name.startsWith("staged:") ? undefined : put(name, bytes));
-        }
-        return store;
-      },
-    }),
+    make: () =>
+      inSpaces((keyspace) => {
+        const put = keyspace.putSystem.bind(keyspace);
+        keyspace.putSystem = (name, bytes) => (name.startsWith("staged:") ? undefined : put(name, bytes));
+      }),
     profile: "parts",
-    foundBySeed: 1n,
+    startsNew: true,
+    foundBySeed: 2n,
   },
 ];

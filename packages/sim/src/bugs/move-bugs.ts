@@ -3,12 +3,21 @@ import { RowContext, ShardPages, SlotMoveFeature, SlotOwnership } from "sherd/co
 import { SlotExport } from "sherd/core/replication/replica";
 import { replaceMethods, type Sabotage } from "../node/index.ts";
 import type { Bug } from "./bug.ts";
-import { LISTS, USUAL } from "./command-names.ts";
 import { patched } from "./cross-shard-bugs.ts";
 
 /** In the row of a client's session, the number of replies follows a format byte and four u64. */
 const REPLIES_AT = 33;
-const withoutReplies = (row: Uint8Array): Uint8Array => concatBytes([row.subarray(0, REPLIES_AT), new Uint8Array(4)]);
+/** Each reply has a u64 sequence number and a u32 length. */
+const REPLY_HEAD_BYTES = 12;
+
+function withoutReplies(row: Uint8Array): Uint8Array {
+  const view = new DataView(row.buffer, row.byteOffset, row.length);
+  let end = REPLIES_AT + 4;
+  for (let left = view.getUint32(REPLIES_AT, true); left > 0; left -= 1) {
+    end += REPLY_HEAD_BYTES + view.getUint32(end + REPLY_HEAD_BYTES - 4, true);
+  }
+  return concatBytes([row.subarray(0, REPLIES_AT), new Uint8Array(4), row.subarray(end)]);
+}
 
 const currentMapAsked: Sabotage = {
   node(node) {
@@ -18,8 +27,8 @@ const currentMapAsked: Sabotage = {
   },
 };
 
-const MOVES = { profile: "moves", commandNames: USUAL } as const;
-const WITH_PAGES = { profile: "moves", commandNames: LISTS } as const;
+/** Without fuzzing clients, a run has more moves. */
+const MOVES = { profile: "moves", commandNames: [], startsNew: true } as const;
 
 export const moveBugs: readonly Bug[] = [
   {
@@ -27,7 +36,7 @@ export const moveBugs: readonly Bug[] = [
     what: "an export does not track the rows that change after it has copied them",
     make: () => patched(SlotExport, () => ({ changed() {} })),
     ...MOVES,
-    foundBySeed: 1n,
+    foundBySeed: 2n,
   },
   {
     name: "move-misses-page",
@@ -38,15 +47,15 @@ export const moveBugs: readonly Bug[] = [
           if (!isPage) changed.call(this, slot, name, isPage);
         },
       })),
-    ...WITH_PAGES,
-    foundBySeed: 1n,
+    ...MOVES,
+    foundBySeed: 3n,
   },
   {
     name: "move-leaves-garbage",
     what: "the source keeps the garbage collection items of slots that it has given away, although a cleanup deletes their pages",
     make: () => patched(ShardPages, () => ({ emptyGcItem() {} })),
-    ...WITH_PAGES,
-    foundBySeed: 1n,
+    ...MOVES,
+    foundBySeed: 2n,
   },
   {
     name: "move-forgets-replies",
@@ -59,35 +68,35 @@ export const moveBugs: readonly Bug[] = [
         },
       })),
     ...MOVES,
-    foundBySeed: 1n,
+    foundBySeed: 2n,
   },
   {
     name: "move-asks-current-map",
     what: "a replica takes its first slots from the current map, also when it replays entries from before a move",
     make: () => currentMapAsked,
     ...MOVES,
-    foundBySeed: 1n,
+    foundBySeed: 2n,
   },
   {
     name: "import-survives-flush",
     what: "a flush or a swap at the destination does not end an import, so the handover succeeds without some rows",
     make: () => patched(SlotOwnership, () => ({ cancelImport() {} })),
     ...MOVES,
-    foundBySeed: 1n,
+    foundBySeed: 2n,
   },
   {
     name: "move-reorders-pipeline",
     what: "a connection sends to a slot's new owner while the former owner has yet to refuse its earlier writes",
     make: () => ({ node: (node) => replaceMethods(node, { ownerChanges: 0 }) }),
     ...MOVES,
-    foundBySeed: 1n,
+    foundBySeed: 2n,
   },
   {
     name: "shard-trusts-sender",
     what: "a shard serves the slots that it has given away to nodes whose map is outdated",
     make: () => patched(SlotOwnership, () => ({ excludes: () => false })),
     ...MOVES,
-    foundBySeed: 20n,
+    foundBySeed: 2n,
   },
   {
     name: "watch-uses-shard-epoch",
@@ -100,6 +109,6 @@ export const moveBugs: readonly Bug[] = [
         },
       })),
     ...MOVES,
-    foundBySeed: 1n,
+    foundBySeed: 2n,
   },
 ];

@@ -41,6 +41,7 @@ export const valueBugs: readonly Bug[] = [
     make: () => stringEditLost,
     profile: "calm",
     commandNames: STRINGS,
+    startsNew: true,
     foundBySeed: 3n,
   },
   {
@@ -49,6 +50,7 @@ export const valueBugs: readonly Bug[] = [
     make: () => stringMapForgotten,
     profile: "crashes",
     commandNames: STRINGS,
+    startsNew: true,
     foundBySeed: 3n,
   },
   {

@@ -22,12 +22,28 @@ const DELAY_EXPONENTS = [-5, 4] as const;
 /** Most faults are short, so that many batches run between them. */
 const ABSENCE_MS = [50, 2_000] as const;
 
-type Strike = (context: FaultContext, victim: SimHost, forMs: number) => void;
+/** A shard counts as down after 3 s without a leader, and a proposal times out after 10 s. */
+const NO_QUORUM_MS = 4_500;
+const STALL_MS = 10_500;
+
+/** `victim` leads `group`. */
+type Strike = (context: FaultContext, victim: SimHost, forMs: number, group: GroupId) => void;
+
+/** Only one group fails, as it does in a cluster with more nodes than replicas per group. */
+const loseInGroup =
+  (lost: "messages" | "appends", extraMs: number): Strike =>
+  ({ network, after }, _victim, forMs, group) => {
+    if (network.lostInGroup.size > 0) return;
+    network.lostInGroup.set(group, lost);
+    after(forMs + extraMs, () => network.lostInGroup.delete(group));
+  };
 
 export const STRIKES: Readonly<Record<string, Strike>> = {
   crash: (context, victim, forMs) => crash(context, victim, "process", forMs),
   "power failure": (context, victim, forMs) => crash(context, victim, "power", forMs),
   isolation: (context, { name }, forMs) => separate(context, [name], forMs),
+  "group without quorum": loseInGroup("messages", NO_QUORUM_MS),
+  "stalled replication": loseInGroup("appends", STALL_MS),
   pause(context, { process }, forMs) {
     process?.pause();
     context.after(forMs, () => process?.resume());
@@ -63,12 +79,13 @@ export const batchFaults: Readonly<Record<string, Fault>> = {
     }),
     inject(context, { step, isCoordinator, strike, forMs }, random) {
       const { hosts, world } = context;
-      atNext(context, step, random, (coordinator, group) => {
+      atNext(context, step, random, (coordinator, shard) => {
+        const group = (isCoordinator && coordinator.node && coordinatorOf(coordinator.node.map)) || shard;
         const victim = isCoordinator ? coordinator : hosts.find(({ node }) => node?.replicaOf(group)?.leads === true);
         if (victim === undefined) return;
-        world.trace.event(`${strike} of ${victim.name} at ${step} in group ${group}`);
+        world.trace.event(`${strike} of ${victim.name} at ${step} in group ${shard}`);
         world.coverage.count(`fault at ${step}: ${isCoordinator ? "coordinator" : "participant"}`);
-        STRIKES[strike]?.(context, victim, forMs);
+        STRIKES[strike]?.(context, victim, forMs, group);
       });
       return true;
     },

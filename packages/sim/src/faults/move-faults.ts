@@ -12,6 +12,7 @@ import {
   SWAP,
 } from "sherd/core/execution/state-machine";
 import type { Node } from "sherd/core/node";
+import { coordinatorOf } from "sherd/core/replication/cluster";
 import type { TransferProgress } from "sherd/core/replication/coordinator";
 import { replaceMethods, type SimHost } from "../node/index.ts";
 import type { Random } from "../world/index.ts";
@@ -28,7 +29,8 @@ type Role = (typeof ROLES)[number];
 const WAIT_MS_MAX = 3_000;
 /** The fault strikes between 2^-5 and 2^4 ms after the step begins: before, during or after its replication. */
 const DELAY_EXPONENTS = [-5, 4] as const;
-const FUZZED_DATABASES = [1, 2, 3] as const;
+/** The databases of the fuzzing clients, and that of the markers in `workload/moving-keys.ts`. */
+const FLUSHED_DATABASES = [1, 2, 3, 15] as const;
 const ABSENCE_MS = [50, 2_000] as const;
 
 /** Faults that are aimed at the moves of slots. */
@@ -43,11 +45,13 @@ export const moveFaults: Readonly<Record<string, Fault>> = {
     }),
     inject(context, { step, role, strike, forMs }, random) {
       atNext(context, step, random, (coordinator, transfer) => {
-        const victim = role === "coordinator" ? coordinator : leaderOf(context, groupOf(transfer, role));
-        if (victim === undefined) return;
+        const group =
+          role === "coordinator" ? coordinator.node && coordinatorOf(coordinator.node.map) : groupOf(transfer, role);
+        const victim = group && leaderOf(context, group);
+        if (!group || !victim) return;
         context.world.trace.event(`${strike} of ${victim.name}, the ${role}, at the ${step} of a move`);
         context.world.coverage.count(`fault at a move's ${step}: ${role}`);
-        STRIKES[strike]?.(context, victim, forMs);
+        STRIKES[strike]?.(context, victim, forMs, group);
       });
       return true;
     },
@@ -76,7 +80,7 @@ export const moveFaults: Readonly<Record<string, Fault>> = {
         context.world.coverage.count(`${swaps ? "swap" : "flush"} during a move: ${role}`);
         process?.run(() => {
           if (swaps) send(SWAP, slot(0), [Uint8Array.of(1, 2)]);
-          else for (const database of FUZZED_DATABASES) send(FLUSH, inAnySlots(inDatabase(database, slot(0))), []);
+          else for (const database of FLUSHED_DATABASES) send(FLUSH, inAnySlots(inDatabase(database, slot(0))), []);
           node?.requestIteration();
         });
       });

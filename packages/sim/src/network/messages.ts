@@ -1,4 +1,4 @@
-import type { NodeId } from "sherd/core/base";
+import type { GroupId, NodeId } from "sherd/core/base";
 import type { PeerLinks } from "sherd/core/env";
 import { MessageTag } from "sherd/core/replication/messages";
 import type { Random, World } from "../world/index.ts";
@@ -6,6 +6,16 @@ import type { SimNetwork } from "./network.ts";
 
 /** The maximum extra delay of a reordered message. */
 const REORDER_MS_MAX = 60;
+/** A Raft message has a u8 tag, a u32 group, and an eraftpb.Message, whose first field is its type. */
+const GROUP_AT = 1;
+const TYPE_AT = 6;
+const APPEND = 3;
+
+function isLostInGroup({ lostInGroup }: SimNetwork, message: Uint8Array): boolean {
+  if (lostInGroup.size === 0) return false;
+  const lost = lostInGroup.get(new DataView(message.buffer, message.byteOffset).getUint32(GROUP_AT, true) as GroupId);
+  return lost === "messages" || (lost === "appends" && message[TYPE_AT] === APPEND);
+}
 
 /**
  * Wraps links so that they drop whole messages, as full queues do. They also duplicate and reorder Raft messages, which
@@ -34,6 +44,7 @@ export function faultyLinks(
       if (message[0] === MessageTag.forwardReply && network.repliesLostTo.has(to))
         return world.coverage.count("reply lost");
       const raft = message[0] === MessageTag.raft;
+      if (raft && isLostInGroup(network, message)) return world.coverage.count("message lost in its group");
       if (raft && random.chance(duplicateProbability)) {
         world.coverage.count("message duplicated");
         sendLater(to, message);

@@ -1,4 +1,4 @@
-import { assert, type NodeId } from "sherd/core/base";
+import { assert, type GroupId, type NodeId } from "sherd/core/base";
 import type { Connection, ConnectionHandler, Network } from "sherd/core/env";
 import type { Random, World } from "../world/index.ts";
 import { SimConnection } from "./connection.ts";
@@ -36,6 +36,8 @@ export class SimNetwork {
   options: NetworkOptions;
   /** The nodes that get no replies to the commands that they forward. */
   readonly repliesLostTo: Set<NodeId> = new Set();
+  /** The groups whose replicas get no Raft messages, or only those without entries, so that their leader stays. */
+  readonly lostInGroup: Map<GroupId, "messages" | "appends"> = new Map();
   readonly #links: Map<string, Link> = new Map();
   readonly #endpoints: Map<string, Endpoint> = new Map();
   readonly #gone: Map<string, Gone> = new Map();
@@ -116,6 +118,7 @@ export class SimNetwork {
   heal(): void {
     this.options = { ...this.options, lossProbability: 0, reorderProbability: 0, duplicateProbability: 0 };
     this.repliesLostTo.clear();
+    this.lostInGroup.clear();
     for (const link of this.#links.values()) {
       link.slow(0, Number.POSITIVE_INFINITY);
       link.unblock();

@@ -8,6 +8,10 @@ export interface Exchange {
   readonly continues?: boolean;
   /** The client closes the connection after this time, unless it has all replies. */
   readonly patienceMs?: number | undefined;
+  /** The client waits until this returns true. Only the simulator supports this and `gapMs`. */
+  readonly when?: () => boolean;
+  /** The time between two commands. The client does not wait for their replies. */
+  readonly gapMs?: number;
 }
 
 /** A reply, and the logical time of its arrival. */

@@ -9,5 +9,14 @@
  * This folder does not open connections. Its caller provides them.
  */
 export { Failure, type Seen } from "../checkers/model/index.ts";
-export type { Exchange, Program, Received } from "./exchange.ts";
+export {
+  type Exchange,
+  multi,
+  type Program,
+  type Received,
+  send,
+  sendOne,
+  type WorkloadOptions,
+  watchAndRead,
+} from "./exchange.ts";
 export { type TransactionClient, TransactionWorkloads } from "./workloads.ts";

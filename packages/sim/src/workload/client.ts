@@ -1,4 +1,4 @@
-import { concatBytes } from "sherd/core/base";
+import { COORDINATED_MS_MAX, concatBytes } from "sherd/core/base";
 import type { Reply } from "sherd/core/execution/commands";
 import { describe, type Operation } from "../checkers/index.ts";
 import type { SimHost } from "../node/index.ts";
@@ -18,7 +18,7 @@ export interface ClientBehaviour {
 }
 
 /** A running node must reply within this time, which is the nodes' longest timeout plus a margin. */
-const REPLY_MS_MAX = 40_000;
+const REPLY_MS_MAX = COORDINATED_MS_MAX + 10_000;
 const WATCH_MS = 1_000;
 const RECONNECT_MS = [5, 200] as const;
 /** The probability of switching to a random node before a pipeline. */

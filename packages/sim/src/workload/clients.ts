@@ -16,14 +16,14 @@ import { StreamClient } from "./stream-client.ts";
 export interface Load {
   readonly clients: number;
   readonly repeaters: number;
-  /** The run has the workloads over several shards, so no client may send FLUSHALL. */
-  readonly transactions: boolean;
+  /** Whether a client may send FLUSHALL, which the workloads over several shards and on moving keys do not expect. */
+  readonly mayFlush: boolean;
   readonly hotKeys: number;
   readonly wideKeys: number;
   readonly longValueBytes: number;
   readonly longValueProbability: number;
   /**
-   * The commands for the fuzzing clients. If set, the run has at least one such client. Drawn from the seed by default.
+   * The commands for the fuzzing clients. If set, the run has such a client unless the list is empty. Drawn from the seed by default.
    */
   readonly commandNames?: readonly string[] | undefined;
 }
@@ -63,7 +63,7 @@ export function makeClients(world: World, hosts: readonly SimHost[], recorder: R
   ) as Record<Workload, number>;
   weights.registers = Math.max(weights.registers, 0.3);
   const surveys = random.chance(0.6);
-  const flushes = surveys && random.chance(0.4) && !load.transactions;
+  const flushes = surveys && random.chance(0.4) && load.mayFlush;
   // The checker of counters and appends assumes that their values are never reset.
   if (flushes) weights.counters = weights.lists = 0;
   const crowded = random.chance(0.3);
@@ -92,7 +92,8 @@ export function makeClients(world: World, hosts: readonly SimHost[], recorder: R
     clients.push(new StaleReader(`s${at}`, world, hosts, recorder, hotKeys));
   }
   if (surveys) clients.push(new KeyspaceScanner("k1", world, hosts, recorder, flushes));
-  const fuzzers = random.chance(0.6) || load.commandNames !== undefined ? 1 + random.below(2) : 0;
+  const hasFuzzers = random.chance(0.6) || load.commandNames !== undefined;
+  const fuzzers = hasFuzzers && load.commandNames?.length !== 0 ? 1 + random.below(2) : 0;
   const vocabulary = vocabularyOf(
     load.commandNames?.filter((name) => !OWN_CLIENTS.includes(name)) ?? drawCommandNames(random.stream("words")),
   );

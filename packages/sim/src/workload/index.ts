@@ -16,6 +16,7 @@ export { makeClients, OWN_CLIENTS } from "./clients.ts";
 export { COMMANDS, FUZZED_KEYS } from "./command-generator.ts";
 export { KeyspaceScanner } from "./keyspace-scanner.ts";
 export { ModelledClients } from "./modelled-clients.ts";
+export { MovingKeyClients } from "./moving-key-clients.ts";
 export { Recorder } from "./recorder.ts";
 export { STREAM_KEY, StreamClient } from "./stream-client.ts";
 export { TransactionClients } from "./transaction-clients.ts";

@@ -69,8 +69,8 @@ redis.call('hpexpire', KEYS[1], ARGV[2], 'fields', 1, 'f')
 redis.call('select', ${DATABASES[1]}) redis.call('del', KEYS[1]) redis.call('hset', KEYS[1], 'f', 'other')`;
 
 /**
- * Watches a hash that then changes without a write: by SWAPDB, or because a field expires. If two reads between WATCH
- * and EXEC differ, EXEC must abort.
+ * Watches a hash that then changes without getting a new version: by SWAPDB, because a field expires, or because it is
+ * created and deleted again. If two reads between WATCH and EXEC differ, EXEC must abort.
  */
 export class SilentChangeWatcher extends Level3Client {
   #rounds = 0;
@@ -84,6 +84,7 @@ export class SilentChangeWatcher extends Level3Client {
     const { key, random } = this;
     this.#replies = [];
     this.#rounds += 1;
+    if (this.#rounds % 4 === 0) return this.#createAndDelete();
     const swaps = random.chance(0.5);
     const ttlMs = swaps ? 1_000_000 : 1 + random.below(40);
     return [
@@ -93,6 +94,22 @@ export class SilentChangeWatcher extends Level3Client {
       ["hget", key, "f"],
       swaps ? ["swapdb", ...DATABASES] : ["set", `{${key}}time`, "1"],
       ["hget", key, "f"],
+      ["multi"],
+      ["set", `{${key}}done`, "1"],
+      ["exec"],
+    ];
+  }
+
+  #createAndDelete(): Commands {
+    const { key } = this;
+    return [
+      ["select", DATABASES[0]],
+      ["del", key],
+      ["watch", key],
+      ["hget", key, "f"],
+      ["hset", key, "f", "created"],
+      ["hget", key, "f"],
+      ["del", key],
       ["multi"],
       ["set", `{${key}}done`, "1"],
       ["exec"],

@@ -1,0 +1,98 @@
+import { isInRange, type Slot } from "sherd/core/base";
+import type { Handovers } from "../checkers/index.ts";
+import type { SimHost } from "../node/index.ts";
+import type { Program } from "../transactions/index.ts";
+import type { Random, World } from "../world/index.ts";
+import { slotOf } from "./call.ts";
+import { MovingKeys } from "./moving-keys.ts";
+import { awaitRunners, ProgramRunner } from "./program-runner.ts";
+import type { Recorder } from "./recorder.ts";
+import { OVER_LIMITS } from "./requester.ts";
+
+/** No other client uses these databases. Faults flush the second one. */
+const DATABASE = 14;
+const FLUSHED_DATABASE = 15;
+const THINK_MS = [0, 20] as const;
+
+export interface MovingKeyOptions {
+  readonly hosts: readonly SimHost[];
+  readonly recorder: Recorder;
+  readonly handovers: Handovers;
+  /** The run has tiny limits for commands. */
+  readonly isLimited: boolean;
+}
+
+/** Runs the workloads of `MovingKeys`, from the moment at which there is a coordinator. */
+export class MovingKeyClients {
+  /** The slot of all their keys. */
+  readonly slot: Slot;
+  readonly #world: World;
+  readonly #recorder: Recorder;
+  readonly #runners: readonly ProgramRunner[];
+  #hosts: readonly SimHost[];
+  #isStopped = false;
+
+  constructor(world: World, { hosts, recorder, handovers, isLimited }: MovingKeyOptions) {
+    const random = world.random.stream("moving keys");
+    const tag = `{moving:${random.below(100)}}`;
+    this.slot = slotOf(tag);
+    this.#world = world;
+    this.#recorder = recorder;
+    this.#hosts = hosts;
+    const options = {
+      moment: () => world.moment(),
+      count: (what: string) => world.coverage.count(what),
+      ...(isLimited && { overLimits: OVER_LIMITS }),
+    };
+    const keys = new MovingKeys(options, tag, {
+      isMoving: () => hosts.some((host) => this.#isMovedBy(host)),
+      handovers: () => handovers.ownersOf(this.slot).length - 1,
+      hasMoved: (key) => handovers.ownersOf(slotOf(key)).length > 1,
+      isStopped: () => this.#isStopped,
+    });
+    const runner = (name: string, database: number, next: (own: Random) => Program): ProgramRunner => {
+      const own = random.stream(name);
+      const setup = [
+        ["select", String(database)],
+        ["sherd.option", "atomic-multi-key-commands", "yes"],
+      ];
+      return new ProgramRunner(world, { name, setup, next: () => next(own) }, () => this.#hosts);
+    };
+    this.#runners = [
+      runner("moving counter", DATABASE, (own) => keys.increment(own)),
+      runner("moving list", DATABASE, (own) => keys.editList(own)),
+      runner("moving session", DATABASE, (own) => keys.retry(own)),
+      runner("moving bystander", DATABASE, () => keys.watch()),
+      runner("moving markers", FLUSHED_DATABASE, () => keys.mark()),
+    ];
+  }
+
+  #isMovedBy({ node }: SimHost): boolean {
+    const transfer = node?.components.coordinator.transfer;
+    return transfer?.from !== undefined && isInRange(transfer.range, this.slot);
+  }
+
+  start(): void {
+    for (const runner of this.#runners) this.#repeat(runner);
+  }
+
+  #repeat(runner: ProgramRunner): void {
+    this.#world.after(runner.random.between(...THINK_MS), () => {
+      if (this.#isStopped) return;
+      runner.run(() => {
+        this.#recorder.addUnjudged(1);
+        this.#repeat(runner);
+      });
+    });
+  }
+
+  stop(): void {
+    this.#isStopped = true;
+  }
+
+  /** Lets the clients end their work. Call it once the cluster has recovered. */
+  finish(intactHosts: readonly SimHost[]): void {
+    this.#hosts = intactHosts;
+    awaitRunners(this.#world, this.#runners);
+  }
+}
