@@ -58,8 +58,8 @@ export class Mover {
       const job = this.#nextJob();
       if (job === undefined) continue;
       const limited = yield* this.#limitBytes(job);
-      this.transfer = limited && new Transfer(this.#services, limited, () => this.#isWanted(limited));
-      const isDone = this.transfer !== undefined && (yield* this.transfer.run());
+      this.transfer = new Transfer(this.#services, limited, () => this.#isWanted(limited));
+      const isDone = yield* this.transfer.run();
       this.transfer = undefined;
       this.#idleAt = [];
       if (isDone) continue;
@@ -79,14 +79,14 @@ export class Mover {
     return moves.find(({ from, to }) => !shards.isDown(from) && !shards.isDown(to));
   }
 
-  /** Shortens the range of a move to about `rangeBytes`. Returns undefined if the source does not tell its size. */
-  *#limitBytes(job: Job): Task<Job | undefined> {
+  /** Shortens the range of a move to about `rangeBytes`. A source that is too slow to tell its size must still move. */
+  *#limitBytes(job: Job): Task<Job> {
     const { deps, shards } = this.#services;
     const { from, to } = job.range;
     if (job.from === undefined || from === to) return job;
     const call = { group: job.from, spec: SLOT_STATS, slot: from as Slot, args: [encodeLastSlot(to)] };
     const stats = yield* shards.ask(call);
-    if (stats === undefined) return undefined;
+    if (stats === undefined) return job;
     let bytesLeft = (deps.moveLimits ?? MOVE_LIMITS).rangeBytes;
     for (const [at, { diskBytes }] of decodeSlotStats(stats).entries()) {
       bytesLeft -= diskBytes;

@@ -23,8 +23,13 @@ export function readSlotStats(
     const commandsPerMinute = Math.round(60 * slotLoad.commandsPerSecond({ from: slot, to: slot }, nowMs));
     return { keys, commandsPerMinute, ...slotLoad.countsOf(slot) };
   });
+  // Each slot costs the engine two look-ups per database, so empty slots are not measured.
+  const used = slots.filter((slot) => counted[slot - from]?.keys !== 0);
   store.sizes.measure(
-    slots.map((slot) => ({ keyspace, from: slot, to: slot })),
-    (sizes) => done(bulk(encodeSlotStats(counted.map((stats, at) => ({ ...stats, diskBytes: sizes[at] as number }))))),
+    used.map((slot) => ({ keyspace, from: slot, to: slot })),
+    (sizes) => {
+      const bytes = new Map(used.map((slot, at) => [slot - from, sizes[at]]));
+      done(bulk(encodeSlotStats(counted.map((stats, at) => ({ ...stats, diskBytes: bytes.get(at) ?? 0 })))));
+    },
   );
 }
