@@ -11,7 +11,7 @@ import { expiriesOf } from "./models.ts";
 import { explainable, mutated, SUBJECTS } from "./testing/arbitrary.ts";
 
 const directory = fileURLToPath(new URL("../../porcupine", import.meta.url));
-const HISTORIES = scaled(100);
+const HISTORIES = scaled(400);
 /** The same histories every time; large enough that the searches have to go back. */
 const SEED = 20_261_122;
 const LENGTH_MAX = 16;

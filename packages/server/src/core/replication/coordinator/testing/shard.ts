@@ -13,9 +13,10 @@ import {
   TRANSFER_STEP_CODEC,
 } from "../../../execution/state-machine/index.ts";
 import { EntryKind } from "../../../raft/index.ts";
-import type { Keyspace, Pins } from "../../../storage/store/index.ts";
+import type { FoundKey, Keyspace, Pins } from "../../../storage/store/index.ts";
 import { keyClass, keyspaceStart, RowClass } from "../../../storage/store/layout.ts";
 import { World } from "../../../storage/store/testing/world.ts";
+import { readAllKeys } from "../../replica/all-keys.ts";
 import { MOVE_LIMITS, type MoveLimits, SlotLoad } from "../../replica/index.ts";
 import { SlotExports } from "../../replica/slot-export.ts";
 import { readSlotStats } from "../../replica/slot-stats.ts";
@@ -141,11 +142,10 @@ export class TestShard {
   }
 
   #listKeys(number: number): void {
-    const range = { after: { slot: slot(0), key: undefined }, toSlot: slot(16_383), keysMax: 1e6, withExpiries: true };
     const { store } = this.world;
-    const database = this.#keyspace.database(number)!;
-    const page = this.world.get<{ keys: never[] }>((done) => store?.keys(database, range, done as never));
-    this.machine.takeKeys(number, page.keys);
+    const options = { database: number, withExpiries: true, isOver: () => false };
+    const keys = this.world.get<readonly FoundKey[]>((done) => readAllKeys(store!, this.#keyspace, options, done));
+    this.machine.takeKeys(number, keys);
   }
 
   exportRows(args: readonly Uint8Array[]): Reply {
