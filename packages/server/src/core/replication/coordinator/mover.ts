@@ -50,6 +50,7 @@ export class Mover {
 
   *run(): Task<never> {
     const { deps, shards, mutex } = this.#services;
+    let nextChunkMs = 0;
     for (;;) {
       yield () => this.#isNew(this.#idleAt);
       yield* mutex.run(shards.refresh());
@@ -59,7 +60,9 @@ export class Mover {
       if (job === undefined) continue;
       const limited = yield* this.#limitBytes(job);
       this.transfer = new Transfer(this.#services, limited, () => this.#isWanted(limited));
+      this.transfer.nextChunkMs = nextChunkMs;
       const isDone = yield* this.transfer.run();
+      nextChunkMs = this.transfer.nextChunkMs;
       this.transfer = undefined;
       this.#idleAt = [];
       if (isDone) continue;

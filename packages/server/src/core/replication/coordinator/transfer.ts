@@ -67,6 +67,8 @@ export class Transfer implements TransferProgress {
   readonly to: GroupId;
   rows = 0;
   bytes = 0;
+  /** The rate limit allows the next chunk at this time. It passes to the next transfer, so that small ranges count too. */
+  nextChunkMs = 0;
   readonly #services: TransferServices;
   readonly #isWanted: () => boolean;
   readonly #id: BatchId;
@@ -77,8 +79,6 @@ export class Transfer implements TransferProgress {
   #isBehind = false;
   /** The import of the latest chunk. It runs while the source exports the next one. */
   #importing: Task<boolean> | undefined;
-  /** The rate limit allows the next chunk at this time. */
-  #nextChunkMs = 0;
 
   constructor(
     services: TransferServices,
@@ -210,14 +210,13 @@ export class Transfer implements TransferProgress {
 
   *#pacedStep(): Task<ExportedChunk | undefined> {
     const { env, map } = this.#services.deps;
-    if (env.monotonicMs() < this.#nextChunkMs) yield () => env.monotonicMs() >= this.#nextChunkMs || !this.#isWanted();
+    if (env.monotonicMs() < this.nextChunkMs) yield () => env.monotonicMs() >= this.nextChunkMs || !this.#isWanted();
     if (!this.#isWanted()) return undefined;
     const startedMs = env.monotonicMs();
     const chunk = yield* this.#step(false);
     const rate = (this.#isBehind ? undefined : map.current.reshard?.bytesPerSecond) ?? Number.POSITIVE_INFINITY;
     // Waiting ends at a tick, so the schedule may lag by one without losing the time.
-    this.#nextChunkMs =
-      Math.max(this.#nextChunkMs, startedMs - TICK_MS) + (1_000 * (chunk?.changes.length ?? 0)) / rate;
+    this.nextChunkMs = Math.max(this.nextChunkMs, startedMs - TICK_MS) + (1_000 * (chunk?.changes.length ?? 0)) / rate;
     return chunk;
   }
 
