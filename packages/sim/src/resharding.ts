@@ -25,7 +25,7 @@ const BYTES_PER_SECOND = [50_000, 10_000_000, 10_000_000, 10_000_000] as const;
 const CHUNK_DELAY_MS = [20, 200] as const;
 const CHUNK_DELAY_PROBABILITY = 0.3;
 /** A leader collects garbage within a tick. Without most of these steps, garbage is left at handovers. */
-const COLLECTION_PROBABILITY = 0.1;
+const COLLECTION_PROBABILITY = 0.03;
 const POLL_MS = 100;
 /** After the faults, an order must end or have its next handover within this time. */
 const PROGRESS_MS = 60_000;

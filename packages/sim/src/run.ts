@@ -84,6 +84,12 @@ const TRANSACTION_STEPS_MIN = 0.15;
 const TRANSACTIONS_WAIT_MS = 10_000;
 /** The share of the runs with moves in which clients aim at a moving slot. The others may have FLUSHALL. */
 const MOVING_KEYS_PROBABILITY = 0.85;
+/**
+ * The other clients would use up the steps within a few moves. In the profile `moves` they therefore begin after this many
+ * handovers of that slot, or at this time.
+ */
+const EARLY_HANDOVERS = 8;
+const EARLY_MS_MAX = 25_000;
 /** Keys that have no recorded history. */
 const OTHER_KEYS: ReadonlySet<string> = new Set([...FUZZED_KEYS, ...ATOMIC_KEYS, STREAM_KEY]);
 
@@ -235,14 +241,22 @@ class Run {
   #play(): void {
     const world = this.#world;
     this.#cluster.start();
-    for (const client of this.#clients) client.start();
-    this.#modelled.start();
-    this.#transactions?.start();
+    const startClients = (): void => {
+      for (const client of this.#clients) client.start();
+      this.#modelled.start();
+      this.#transactions?.start();
+    };
+    const early = this.#options.profile === "moves" && this.#upgrade === undefined ? this.#movingKeys : undefined;
+    if (early === undefined) startClients();
     this.#movingKeys?.start();
     this.#faults.start();
     this.#upgrade?.start();
     this.#members?.start();
     this.#resharding?.start();
+    if (early !== undefined) {
+      world.run(EARLY_MS_MAX, () => early.handovers >= EARLY_HANDOVERS);
+      startClients();
+    }
     world.run(FAULTS_MS_MAX, () => this.#hasDoneEnough);
     this.#upgrade?.end();
     this.#members?.end();

@@ -28,6 +28,7 @@ export class MovingKeyClients {
   readonly slot: Slot;
   readonly #world: World;
   readonly #recorder: Recorder;
+  readonly #handovers: Handovers;
   readonly #runners: readonly ProgramRunner[];
   #hosts: readonly SimHost[];
   #isStopped = false;
@@ -38,6 +39,7 @@ export class MovingKeyClients {
     this.slot = slotOf(tag);
     this.#world = world;
     this.#recorder = recorder;
+    this.#handovers = handovers;
     this.#hosts = hosts;
     const options = {
       moment: () => world.moment(),
@@ -46,7 +48,7 @@ export class MovingKeyClients {
     };
     const keys = new MovingKeys(options, tag, {
       isMoving: () => hosts.some((host) => this.#isMovedBy(host)),
-      handovers: () => handovers.ownersOf(this.slot).length - 1,
+      handovers: () => this.handovers,
       hasMoved: (key) => handovers.ownersOf(slotOf(key)).length > 1,
       isStopped: () => this.#isStopped,
     });
@@ -59,12 +61,18 @@ export class MovingKeyClients {
       return new ProgramRunner(world, { name, setup, next: () => next(own) }, () => this.#hosts);
     };
     this.#runners = [
-      runner("moving counter", DATABASE, (own) => keys.increment(own)),
+      runner("moving counter", DATABASE, (own) => keys.increment(own, "copy")),
+      runner("moving burst", DATABASE, (own) => keys.increment(own, "handover")),
       runner("moving list", DATABASE, (own) => keys.editList(own)),
       runner("moving session", DATABASE, (own) => keys.retry(own)),
       runner("moving bystander", DATABASE, () => keys.watch()),
       runner("moving markers", FLUSHED_DATABASE, () => keys.mark()),
     ];
+  }
+
+  /** The number of handovers of the slot so far. */
+  get handovers(): number {
+    return this.#handovers.all.reduce((count, { range }) => count + Number(isInRange(range, this.slot)), 0);
   }
 
   #isMovedBy({ node }: SimHost): boolean {

@@ -3,8 +3,11 @@ import { multi, type Program, send, sendOne, type WorkloadOptions, watchAndRead 
 import { type Random, Violation } from "../world/index.ts";
 
 const INCREMENTS_PER_PIPELINE = 8;
-/** The time between two increments is between 2^0 and 2^4 ms, so that a pipeline spans a handover and the next map. */
-const GAP_EXPONENTS = [0, 4] as const;
+/** The time between two increments, in powers of two of a millisecond. */
+const GAP_EXPONENTS: Readonly<Record<"copy" | "handover", readonly [number, number]>> = {
+  copy: [2, 6],
+  handover: [-1, 3],
+};
 /** A list of this size has several pages, and stays within the tiny limits for commands. */
 const ELEMENTS = 12;
 /** Long elements have overflow pages, so garbage collection must read the pages that refer to them. */
@@ -33,9 +36,8 @@ export class MovingKeys {
   readonly #options: WorkloadOptions;
   readonly #tag: string;
   readonly #moves: SlotMoves;
-  #counter = 0;
-  /** The increments with an unknown outcome that no reply has accounted for. */
-  #unknownIncrements = 0;
+  /** `unknown` counts the increments with an unknown outcome that no reply has accounted for. */
+  readonly #counters = { copy: { value: 0, unknown: 0 }, handover: { value: 0, unknown: 0 } };
   #lists = 0;
   #elements = 0;
   #sessions = 0;
@@ -57,21 +59,26 @@ export class MovingKeys {
     return () => this.#moves.handovers() > before || this.#moves.isStopped();
   }
 
-  /** Increments a counter without waiting for replies. Each increment must count once, and in the order of sending. */
-  *increment(random: Random): Program {
-    const requests = Array.from({ length: INCREMENTS_PER_PIPELINE }, () => [["incr", `${this.#tag}counter`]]);
-    const gapMs = 2 ** random.between(...GAP_EXPONENTS);
-    const results = yield* send(this.#options, requests, { when: this.#isDue, gapMs });
-    this.#unknownIncrements += results.filter(({ outcome }) => outcome === "unknown").length;
+  /**
+   * Increments a counter without waiting for replies. Each increment must count once, and in the order of sending. A burst
+   * that begins with the commit of a handover meets the moment at which its node learns of the new owner.
+   */
+  *increment(random: Random, begins: "copy" | "handover"): Program {
+    const [key, counter] = [`${this.#tag}counter:${begins}`, this.#counters[begins]];
+    const requests = Array.from({ length: INCREMENTS_PER_PIPELINE }, () => [["incr", key]]);
+    const when = begins === "copy" ? this.#isDue : this.#nextHandover();
+    const gapMs = 2 ** random.between(...GAP_EXPONENTS[begins]);
+    const results = yield* send(this.#options, requests, { when, gapMs });
+    counter.unknown += results.filter(({ outcome }) => outcome === "unknown").length;
     for (const result of results) {
       if (result.outcome !== "done") continue;
-      const skipped = Number(result.reply) - this.#counter - 1;
-      if (!(skipped >= 0 && skipped <= this.#unknownIncrements)) {
-        const unknown = `${this.#unknownIncrements} increments have an unknown outcome`;
-        throw broken(`${this.#tag}counter went from ${this.#counter} to ${showReply(result.reply)}, and ${unknown}`);
+      const skipped = Number(result.reply) - counter.value - 1;
+      if (!(skipped >= 0 && skipped <= counter.unknown)) {
+        const unknown = `${counter.unknown} increments have an unknown outcome`;
+        throw broken(`${key} went from ${counter.value} to ${showReply(result.reply)}, and ${unknown}`);
       }
-      this.#counter += skipped + 1;
-      this.#unknownIncrements -= skipped;
+      counter.value += skipped + 1;
+      counter.unknown -= skipped;
     }
   }
 

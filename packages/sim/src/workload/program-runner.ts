@@ -15,7 +15,7 @@ const CONNECT_AGAIN_MS = 200;
  */
 const LIVENESS_MS = 30_000;
 /** The interval at which a pipeline's condition is checked. */
-const POLL_MS = 5;
+const POLL_MS = 2;
 
 /** Runs the cluster until the clients have ended their work. Call it once the cluster has recovered. */
 export function awaitRunners(world: World, runners: readonly ProgramRunner[]): void {
