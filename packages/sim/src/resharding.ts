@@ -24,8 +24,11 @@ const BYTES_PER_SECOND = [50_000, 10_000_000, 10_000_000, 10_000_000] as const;
 /** Small ranges are copied within milliseconds. Delays give the clients time to change rows that have been copied. */
 const CHUNK_DELAY_MS = [20, 200] as const;
 const CHUNK_DELAY_PROBABILITY = 0.3;
-/** A leader collects garbage within a tick. Without most of these steps, garbage is left at handovers. */
-const COLLECTION_PROBABILITY = 0.03;
+/**
+ * A leader collects garbage within a tick. So that handovers meet garbage, most steps are skipped, and all of them while
+ * the queue has a single item.
+ */
+const COLLECTION_PROBABILITY = 0.05;
 const POLL_MS = 100;
 /** After the faults, an order must end or have its next handover within this time. */
 const PROGRESS_MS = 60_000;
@@ -95,7 +98,9 @@ export class Resharding {
     const submitWrite = requests.submitWrite.bind(requests);
     requests.submitWrite = (request, args) => {
       const isCollection = request.spec.opcode === Opcode.collectPages;
-      if (!isCollection || this.#isOver || this.#random.chance(COLLECTION_PROBABILITY)) submitWrite(request, args);
+      const isDue = (): boolean =>
+        replica.stateMachine.slotSource?.gcItemCount !== 1 && this.#random.chance(COLLECTION_PROBABILITY);
+      if (!isCollection || this.#isOver || isDue()) submitWrite(request, args);
       else this.#world.after(0, () => process?.run(() => request.complete(OK)));
     };
   }

@@ -67,6 +67,13 @@ export const STRIKES: Readonly<Record<string, Strike>> = {
   },
 };
 
+const GROUP_STRIKES = ["group without quorum", "stalled replication"];
+const NODE_STRIKES = Object.keys(STRIKES).filter((name) => !GROUP_STRIKES.includes(name));
+
+/** Draws a key of `STRIKES`. The strikes against a group last long, and little else happens meanwhile. */
+export const drawStrike = (random: Random, groupProbability: number): string =>
+  random.pick(random.chance(groupProbability) ? GROUP_STRIKES : NODE_STRIKES);
+
 /** Faults that are aimed at the two-phase commit of cross-shard batches. */
 export const batchFaults: Readonly<Record<string, Fault>> = {
   /** Strikes the coordinator's node, or the leader of the shard that takes part in the step. */
@@ -74,7 +81,7 @@ export const batchFaults: Readonly<Record<string, Fault>> = {
     draw: (random, inputs) => ({
       step: random.pick(STEPS),
       isCoordinator: random.chance(0.5),
-      strike: random.pick(Object.keys(STRIKES)),
+      strike: drawStrike(random, 0.25),
       forMs: random.chance(0.15) ? drawAwayMs(random, inputs) : random.between(...ABSENCE_MS),
     }),
     inject(context, { step, isCoordinator, strike, forMs }, random) {

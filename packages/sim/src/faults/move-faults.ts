@@ -16,7 +16,7 @@ import { coordinatorOf } from "sherd/core/replication/cluster";
 import type { TransferProgress } from "sherd/core/replication/coordinator";
 import { replaceMethods, type SimHost } from "../node/index.ts";
 import type { Random } from "../world/index.ts";
-import { STRIKES } from "./batch-faults.ts";
+import { drawStrike, STRIKES } from "./batch-faults.ts";
 import { drawAwayMs, type Fault, type FaultContext, fault } from "./fault.ts";
 
 /** The steps of a transfer. `decide` begins when a shard has voted, and the others when their message is sent. */
@@ -40,7 +40,7 @@ export const moveFaults: Readonly<Record<string, Fault>> = {
     draw: (random, inputs) => ({
       step: random.pick(STEPS),
       role: random.pick(ROLES),
-      strike: random.pick(Object.keys(STRIKES)),
+      strike: drawStrike(random, 0.06),
       forMs: random.chance(0.15) ? drawAwayMs(random, inputs) : random.between(...ABSENCE_MS),
     }),
     inject(context, { step, role, strike, forMs }, random) {

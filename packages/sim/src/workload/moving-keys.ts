@@ -127,7 +127,9 @@ export class MovingKeys {
     if (opened.outcome !== "done") return;
     const request = [["sherd.once", ...[opened.reply, base + 1, base + 1].map(String), "incr", key]];
     const first = yield* sendOne(this.#options, request, random.chance(0.3) ? { when: this.#isDue } : {});
-    const second = yield* sendOne(this.#options, request, { when: this.#nextHandover() });
+    yield* sendOne(this.#options, [["get", key]], { when: this.#nextHandover() });
+    // Until its node knows the new owner, the former one answers the retry. It does know by the time of the next move.
+    const second = yield* sendOne(this.#options, request, random.chance(0.8) ? { when: this.#isDue } : {});
     if (first.outcome !== "done" || second.outcome !== "done") return;
     this.#options.count("moving keys: retry checked");
     if (first.reply !== second.reply) throw broken(`INCR ${key} replied ${first.reply}, and its retry ${second.reply}`);
