@@ -9,7 +9,7 @@ import {
   utf8,
 } from "../base/index.ts";
 import type { Env, PeerLinks } from "../env/index.ts";
-import type { AdmissionControl } from "../execution/admission/index.ts";
+import type { AdmissionControl, WorkMeter } from "../execution/admission/index.ts";
 import type { CommandSpec } from "../execution/commands/index.ts";
 import { type Effect, type ScriptDependencies } from "../execution/scripting/index.ts";
 import {
@@ -165,6 +165,10 @@ export class ReplicaHost implements HostingNode {
     this.env.requestIteration();
   }
 
+  get meter(): WorkMeter {
+    return this.#deps.busy.meter;
+  }
+
   createStateMachine(keyspace: Keyspace): StateMachine {
     if (keyspace.corruption !== undefined) return new VoteOnlyStateMachine(keyspace);
     if (keyspace.group === META_GROUP) return new MetaStateMachine(keyspace, (map) => this.#onMapApplied(map));
@@ -186,7 +190,7 @@ export class ReplicaHost implements HostingNode {
       shardOf: (slot: Slot) => map.firstShardOf(slot),
       onEffect: (effect) => this.#onScriptEffect(effect),
       isTracing: () => requests.isTracing,
-      meter: this.#deps.busy.meter,
+      meter: this.meter,
     };
   }
 

@@ -2,6 +2,7 @@ import {
   assert,
   databaseOf,
   Glob,
+  handlingWorkOf,
   hashSlotOf,
   inDatabase,
   KEY_BYTES_MAX,
@@ -138,7 +139,7 @@ export class KeyReads {
     const slotsVersion = this.#slotsVersion;
     // A small slot is returned whole, so the page must have room for all its keys.
     const keysMax = this.#isSmall(database, slot) ? Math.max(request.keysMax, SMALL_SLOT_KEYS) : request.keysMax;
-    const range = { after, toSlot, keysMax, withExpiries: this.#hasExpiries(database) };
+    const range = { after, toSlot, keysMax, withExpiries: this.#hasExpiries(database), meter: this.#node.meter };
     this.#node.store.keys(keyspace, range, (page) => {
       // A snapshot was installed before the page was read, or slots have moved, whose rows may be gone.
       if (page === undefined || slotsVersion !== this.#slotsVersion) return this.#page(database, slot, args, now, done);
@@ -192,6 +193,7 @@ export class KeyReads {
       const tired = takenBytes >= REPLY_KEYS_BYTES_MAX || (glob !== undefined && glob.steps >= MATCH_STEPS_MAX);
       const next = at >= request.keysMax || tired ? this.#endBefore(database, keys, at, tired) : undefined;
       if (next !== undefined) return { keys: taken, examined: at, next, undecided };
+      this.#node.meter.add(handlingWorkOf(key.length));
       if (glob?.matches(key) === false) continue;
       takenBytes += key.length;
       if (expiresAtMs === 0 || expiresAtMs > clockMs) taken.push(latin1Bytes(key));
@@ -237,7 +239,7 @@ export class KeyReads {
     const keyspace = this.#keysOf(database);
     if (keyspace === undefined) return done(undefined);
     const withExpiries = this.#hasExpiries(database);
-    const range = { after, toSlot: after.slot, keysMax: KEY_PAGE_KEYS_MAX, withExpiries };
+    const range = { after, toSlot: after.slot, keysMax: KEY_PAGE_KEYS_MAX, withExpiries, meter: this.#node.meter };
     this.#node.store.keys(keyspace, range, (page) => {
       if (page === undefined) return this.#step(database, after, steps, clockMs, done);
       const { keys, complete, upTo } = page;

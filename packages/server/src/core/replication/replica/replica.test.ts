@@ -15,7 +15,7 @@ import {
   term,
   VALUE_BYTES_MAX,
 } from "../../base/index.ts";
-import { ADMISSION_LIMITS, AdmissionControl } from "../../execution/admission/index.ts";
+import { ADMISSION_LIMITS, AdmissionControl, WorkMeter } from "../../execution/admission/index.ts";
 import { type CommandSpec, commandByName, type Reply } from "../../execution/commands/index.ts";
 import { EntryDecoder, type StateMachine } from "../../execution/state-machine/index.ts";
 import { DropReason, type Entry, EntryKind, type RaftCore, Role } from "../../raft/index.ts";
@@ -96,6 +96,7 @@ class World {
       log: { pin: () => {}, release: () => {} },
       store: { full: false, appliedFor: () => undefined },
       largeRequests: LARGE_REQUEST_LIMITS,
+      meter: new WorkMeter(),
       slotLoad: new SlotLoad(),
       admission: new AdmissionControl({
         env: { monotonicMs: () => this.nowMs, requestIteration: () => {} },

@@ -9,7 +9,7 @@ import {
   type Term,
 } from "../../base/index.ts";
 import type { Env } from "../../env/index.ts";
-import type { AdmissionControl } from "../../execution/admission/index.ts";
+import type { AdmissionControl, WorkMeter } from "../../execution/admission/index.ts";
 import type { CommandSpec, Reply } from "../../execution/commands/index.ts";
 import type { CommandOrigin, StateMachine } from "../../execution/state-machine/index.ts";
 import type { RaftCore } from "../../raft/index.ts";
@@ -82,6 +82,7 @@ export interface NodeServices {
   readonly store: Store;
   /** Admission control for expensive work. */
   readonly admission: AdmissionControl;
+  readonly meter: WorkMeter;
   readonly largeRequests: LargeRequestLimits;
   readonly slotLoad: SlotLoad;
   /** Defaults to the production limits. */

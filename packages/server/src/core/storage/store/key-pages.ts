@@ -6,9 +6,12 @@ import type { Lifecycle } from "./lifecycle.ts";
 import { KEY_PAGES_AT_ONCE_MAX } from "./limits.ts";
 import type { MemoryDatabase } from "./memory-database.ts";
 import { successor } from "./range-reader.ts";
-import { At, compareKeyAt, DELETED, expiryAt, keyAt, kindIn, slotIn } from "./rows/row-layout.ts";
+import { At, compareKeyAt, DELETED, expiryAt, keyAt, keyBytesAt, kindIn, slotIn } from "./rows/row-layout.ts";
 import type { Rows } from "./rows/rows.ts";
 import type { FoundKey, KeyCursor, KeyPage, KeyRange } from "./types.ts";
+
+/** Comparing a byte of a key and converting it to text costs about as much as copying this many bytes. */
+const KEY_BYTE_WORK = 16;
 
 /** The first unflushed rows of a range. */
 interface Unflushed {
@@ -104,7 +107,7 @@ export class KeyPages {
     });
   }
 
-  /** Scans the memtable, whose size is bounded, and never holds more than two pages of names. */
+  /** Scans the memtable, whose size is bounded, and never holds more than twice `keysMax` rows. */
   #unflushed(database: MemoryDatabase, range: KeyRange, from: string): Unflushed {
     const keyIndex = range.ofPages === true ? database.pageIndex : database.keyIndex;
     const [offset, rowClass] = placementOf(range);
@@ -114,14 +117,9 @@ export class KeyPages {
     /** The name of the last row, once the page is full. */
     let last: string | undefined;
     let endSlot: number = toSlot;
-    let bytes = 0;
     const shorten = (): void => {
       rows.sort((one, other) => (one.name < other.name ? -1 : 1));
-      let kept = 0;
-      for (bytes = 0; kept < Math.min(rows.length, keysMax) && bytes < KEY_PAGE_BYTES; kept += 1) {
-        bytes += (rows[kept] as UnflushedRow).name.length;
-      }
-      if (rows.splice(kept).length === 0) return;
+      if (rows.splice(keysMax).length === 0) return;
       last = (rows.at(-1) as UnflushedRow).name;
       endSlot = slotOf(last);
     };
@@ -129,13 +127,13 @@ export class KeyPages {
       const flags = block.words[at + At.flags] as number;
       const slot = slotIn(flags);
       if (owner !== keyIndex || slot > endSlot || slot < fromSlot) return;
+      range.meter?.add(KEY_BYTE_WORK * keyBytesAt(block.words, at));
       // Keys are compared in place, because most of them lie outside the page and they may be long.
       if (slot === fromSlot && compareKeyAt(block, at, from, NAME_PREFIX_LENGTH) < 0) return;
       if (slot === endSlot && last !== undefined && compareKeyAt(block, at, last, NAME_PREFIX_LENGTH) > 0) return;
       const expiresAtMs = kindIn(flags) === DELETED ? undefined : expiryAt(block.words, at);
-      const name = slotName(slot + offset, rowClass) + keyAt(block, at);
-      bytes += name.length;
-      if (rows.push({ name, expiresAtMs }) > 2 * keysMax || bytes > 2 * KEY_PAGE_BYTES) shorten();
+      if (rows.push({ name: slotName(slot + offset, rowClass) + keyAt(block, at), expiresAtMs }) > keysMax * 2)
+        shorten();
     });
     shorten();
     return { rows, truncated: last !== undefined };

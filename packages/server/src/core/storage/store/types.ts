@@ -103,6 +103,8 @@ export interface KeyRange {
   readonly ofPages?: boolean;
   /** Ends the page after values of this size. The engine passes over the values even if only the keys are wanted. */
   readonly valueBytesMax?: number;
+  /** Is told the work on unflushed keys, which can take a second if they are long. */
+  readonly meter?: { add(bytes: number): void };
 }
 
 export interface FoundKey extends RowKey {

@@ -11,7 +11,7 @@ import {
   term,
 } from "../../../base/index.ts";
 import type { Env } from "../../../env/index.ts";
-import { AdmissionControl } from "../../../execution/admission/index.ts";
+import { AdmissionControl, WorkMeter } from "../../../execution/admission/index.ts";
 import { type CommandSpec, commandByName, commandByOpcode, type Reply } from "../../../execution/commands/index.ts";
 import {
   decodeKeyPageReply,
@@ -108,6 +108,7 @@ export class ServingWorld {
       this.statistics,
     );
     const dependencies = {
+      meter: new WorkMeter(),
       slotLoad: new SlotLoad(),
       env: {
         monotonicMs: () => this.iterationMs,

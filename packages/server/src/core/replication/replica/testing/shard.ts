@@ -1,5 +1,6 @@
 import { keySlot } from "@sherd/client/protocol";
 import { groupId, index, latin1Bytes, type ReplicaId, replicaId, slot, utf8Bytes } from "../../../base/index.ts";
+import { WorkMeter } from "../../../execution/admission/index.ts";
 import { type CommandSpec, commandByName, commandByOpcode, type Reply } from "../../../execution/commands/index.ts";
 import {
   decodeKeyPageReply,
@@ -85,7 +86,7 @@ export class ShardReplica {
       return this.#seed;
     };
     const env = { ...this.world.env, random32 };
-    return new KeyReads({ env, store: this.world.store } as unknown as NodeServices, this);
+    return new KeyReads({ env, store: this.world.store, meter: new WorkMeter() } as unknown as NodeServices, this);
   }
 
   /** Applies what it has not applied, up to so many entries; rows are fetched as a replica does. */
