@@ -29,6 +29,9 @@ test("the command line reshards, rebalances and moves slots, and the cluster res
   );
   expect(await sherd("cluster reshard --shards 2 --wait")).toContain("The cluster has 2 shards.");
   expect(await sherd("status")).toMatch(/\n1 +0-8191 +1\.[78] MiB /);
+  expect(await sherd("cluster move-slots 3300 --to 3 --dry-run")).toMatch(
+    /1 slot to move, about (8[5-9]|9[0-4])\d KiB/,
+  );
   const [[slot, stats]] = (await redis.call("CLUSTER", "SLOT-STATS", "ORDERBY", "disk-bytes", "LIMIT", 1)) as [
     [number, unknown[]],
   ];

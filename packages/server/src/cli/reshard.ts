@@ -1,6 +1,14 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { type Command, InvalidArgumentError, Option } from "commander";
-import { type GroupId, LEVEL_3, META_GROUP, SherdError, SLOT_COUNT, type SlotRange } from "../core/base/index.ts";
+import {
+  type GroupId,
+  LEVEL_3,
+  latin1,
+  META_GROUP,
+  SherdError,
+  SLOT_COUNT,
+  type SlotRange,
+} from "../core/base/index.ts";
 import { RESHARD_BYTES_PER_SECOND, type SlotMove, slotCountOf } from "../core/replication/cluster/index.ts";
 import { bytesOfMoves } from "../daemon/reshard-summary.ts";
 import type { ClusterStatus } from "../daemon/status-summary.ts";
@@ -35,7 +43,7 @@ function addMoveOptions(command: Command): Command {
   return addStatusOptions(command)
     .option(
       "--rate <MiB/s>",
-      `limit for the data that is copied (default: ${RESHARD_BYTES_PER_SECOND / MIB})`,
+      `limit for the data that is copied, at least 0.1 (default: ${RESHARD_BYTES_PER_SECOND / MIB})`,
       parseRate,
     )
     .option("--wait", "show the progress until all slots have moved; interrupting this does not stop the move")
@@ -123,6 +131,8 @@ async function send(options: StatusOptions, status: ClusterStatus, command: read
 async function move(options: MoveOptions, command: readonly string[], nothingToDo: string): Promise<ExitCode> {
   const { rate, dryRun, wait } = options;
   const status = await clusterStatus(options, true);
+  // The slots are measured first, because their owners change once the order is given.
+  const slotBytes = await measureSlots(options, status);
   const flags = [...(rate === undefined ? [] : ["RATE", `${rate}`]), ...(dryRun ? ["DRYRUN"] : [])];
   const reply = await send(options, status, [...command, ...flags]);
   if (reply === undefined) return EXIT.no;
@@ -135,7 +145,8 @@ async function move(options: MoveOptions, command: readonly string[], nothingToD
     return EXIT.ok;
   }
   const limit = rate ?? status.reshard?.bytesPerSecond ?? RESHARD_BYTES_PER_SECOND;
-  print(...describePlan(moves, status, limit, dryRun ? moves.length : MOVES_SHOWN_MAX));
+  const bytes = slotBytes === undefined ? bytesOfMoves(moves, status.groups) : sumOver(moves, slotBytes);
+  print(...describePlan(moves, status, bytes, limit, dryRun ? moves.length : MOVES_SHOWN_MAX));
   if (wait === true) return follow(options, status, moves);
   print(
     dryRun ? "Nothing was changed." : "They move in the background. `sherd cluster reshard --wait` shows the progress.",
@@ -143,11 +154,33 @@ async function move(options: MoveOptions, command: readonly string[], nothingToD
   return EXIT.ok;
 }
 
-function describePlan(moves: readonly SlotMove[], { groups }: ClusterStatus, rate: number, shownMax: number): string[] {
+/** Returns the size of each slot, or undefined if the cluster refuses, for example while a shard has no leader. */
+async function measureSlots(options: StatusOptions, { nodes }: ClusterStatus): Promise<number[] | undefined> {
+  const node = nodes.find(({ levels }) => levels !== undefined && levels.newest >= LEVEL_3);
+  const result = node && (await callCluster(node, options, ["SLOT-STATS", "SLOTSRANGE", "0", `${SLOT_COUNT - 1}`]));
+  if (result === undefined || !("reply" in result)) return undefined;
+  const bytes = new Array<number>(SLOT_COUNT).fill(0);
+  for (const [slot, metrics] of result.reply as [number, unknown[]][]) {
+    const at = metrics.findIndex((name) => name instanceof Uint8Array && latin1(name) === "disk-bytes");
+    bytes[slot] = Number(metrics[at + 1]);
+  }
+  return bytes;
+}
+
+const sumOver = (moves: readonly SlotMove[], slotBytes: readonly number[]): number =>
+  moves.flatMap(({ from, to }) => slotBytes.slice(from, to + 1)).reduce((sum, bytes) => sum + bytes, 0);
+
+function describePlan(
+  moves: readonly SlotMove[],
+  { groups }: ClusterStatus,
+  bytes: number | undefined,
+  rate: number,
+  shownMax: number,
+): string[] {
   const nameOf = (shard: GroupId): string =>
     groups.some(({ group }) => group === shard) ? `${shard}` : `${shard} (new)`;
   const rows = moves.slice(0, shownMax).map((one) => [describeRange(one), `${one.source}`, nameOf(one.destination)]);
-  const bytes = bytesOfMoves(moves, groups);
+  const slots = slotCountOf(moves);
   const cost =
     bytes === undefined
       ? ""
@@ -156,7 +189,7 @@ function describePlan(moves: readonly SlotMove[], { groups }: ClusterStatus, rat
     ...table([["SLOTS", "FROM SHARD", "TO SHARD"], ...rows]),
     ...(moves.length > shownMax ? [`and ${moves.length - shownMax} more ranges`] : []),
     "",
-    `${slotCountOf(moves)} slots to move${cost}.`,
+    `${slots} ${slots === 1 ? "slot" : "slots"} to move${cost}.`,
   ];
 }
 

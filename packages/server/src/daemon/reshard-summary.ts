@@ -6,7 +6,7 @@ import { type ClusterMap, movesTo, type SlotMove, slotCountOf } from "../core/re
 export interface ReshardSummary {
   readonly slots: number;
   readonly slotsLeft: number;
-  /** An estimate. Undefined if the size of a source is unknown. */
+  /** An estimate. Undefined if the size of a source is unknown, or if the copy has exceeded the estimate. */
   readonly bytesLeft: number | undefined;
   /** The rate limit. */
   readonly bytesPerSecond: number;
@@ -40,6 +40,7 @@ export function summarizeReshard(
   const slotsLeft = slotCountOf(moves);
   const bytes = bytesOfMoves(moves, shards);
   const copied = transfer?.source === undefined ? 0 : transfer.bytes;
-  const bytesLeft = bytes === undefined ? undefined : Math.max(0, bytes - copied);
+  // If more than the estimate has been copied, the slots are larger than the average, by an unknown amount.
+  const bytesLeft = bytes === undefined || copied > bytes ? undefined : bytes - copied;
   return { slots: Math.max(slots, slotsLeft), slotsLeft, bytesLeft, bytesPerSecond, transfer };
 }
