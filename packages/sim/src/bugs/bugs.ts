@@ -129,7 +129,7 @@ export const bugs: readonly Bug[] = [
     what: "a leader serves reads without confirming its leadership",
     make: () => readWithoutRound,
     profile: "network",
-    foundBySeed: 8n,
+    foundBySeed: 12n,
   },
   {
     name: "torn-batch",
@@ -171,7 +171,7 @@ export const bugs: readonly Bug[] = [
     what: "the WAL drops entries that the store has not flushed",
     make: () => truncatedBeforeFlush,
     profile: "crashes",
-    foundBySeed: 4n,
+    foundBySeed: 5n,
   },
   {
     name: "truncated-before-sstable",
@@ -193,7 +193,7 @@ export const bugs: readonly Bug[] = [
     make: () => slicedReadNotRestarted,
     profile: "tight",
     commandNames: ["get", "mset"],
-    foundBySeed: 1n,
+    foundBySeed: 2n,
   },
   {
     name: "messages-early",
@@ -221,7 +221,7 @@ export const bugs: readonly Bug[] = [
     what: "a crash during a snapshot install leaves neither the old rows nor the new ones",
     make: () => snapshotInPlace,
     profile: "crashes",
-    foundBySeed: 2n,
+    foundBySeed: 3n,
   },
   {
     name: "snapshots-mixed",
@@ -250,7 +250,7 @@ export const bugs: readonly Bug[] = [
     make: () => tableNotAwaited,
     profile: "crashes",
     engine: "leveldb",
-    foundBySeed: 12n,
+    foundBySeed: 4n,
   },
   {
     name: "deletions-lost",
@@ -285,7 +285,7 @@ export const bugs: readonly Bug[] = [
     what: "the key index reports flushed rows as nonexistent",
     make: () => indexFalseNegative,
     profile: "default",
-    foundBySeed: 1n,
+    foundBySeed: 5n,
   },
   {
     name: "follower-reads",
@@ -348,7 +348,7 @@ export const bugs: readonly Bug[] = [
     what: "KEYS in a script returns only the keys that the replica has in memory",
     make: () => keysInMemory,
     profile: "crashes",
-    foundBySeed: 1n,
+    foundBySeed: 10n,
   },
   ...valueBugs,
   ...level3Bugs,
@@ -436,14 +436,14 @@ export const bugs: readonly Bug[] = [
     what: "GETEX computes the expiry time from the local clock of the replica's host",
     make: () => getexByLocalClock,
     profile: "calm",
-    foundBySeed: 4n,
+    foundBySeed: 8n,
   },
   {
     name: "row-between-pages",
     what: "a snapshot omits a row at each page boundary",
     make: () => rowBetweenPages,
     profile: "tight",
-    foundBySeed: 1n,
+    foundBySeed: 2n,
   },
   {
     name: "sessions-kept",
@@ -464,7 +464,7 @@ export const bugs: readonly Bug[] = [
     what: "a restarted replica repeats the commands of a partly applied entry",
     make: () => entryPositionLost,
     profile: "tight",
-    foundBySeed: 3n,
+    foundBySeed: 9n,
   },
   {
     name: "version-of-entry",
@@ -478,7 +478,7 @@ export const bugs: readonly Bug[] = [
     what: "a command is rejected on replicas that did not have its rows in memory",
     make: () => rejectedOnCacheMiss,
     profile: "tight",
-    foundBySeed: 1n,
+    foundBySeed: 2n,
   },
   {
     name: "replies-lost",

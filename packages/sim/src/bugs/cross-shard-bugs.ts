@@ -82,7 +82,7 @@ export const crossShardBugs: readonly Bug[] = [
     profile: "transactions",
     commandNames: ["multi", "rpush", "copy"],
     startsNew: true,
-    foundBySeed: 3n,
+    foundBySeed: 2n,
   },
   {
     name: "absent-key-unwatched",
@@ -142,7 +142,7 @@ export const crossShardBugs: readonly Bug[] = [
         },
       })),
     ...MIXED,
-    foundBySeed: 3n,
+    foundBySeed: 2n,
   },
   {
     name: "batch-skips-node-session",
@@ -160,7 +160,7 @@ export const crossShardBugs: readonly Bug[] = [
         },
       })),
     ...MIXED,
-    foundBySeed: 77n,
+    foundBySeed: 2n,
   },
   {
     name: "watch-misses-batch",

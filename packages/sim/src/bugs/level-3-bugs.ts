@@ -57,7 +57,7 @@ export const level3Bugs: readonly Bug[] = [
     make: () => ({ node: (node) => replaceMethods(node, { largeRequests: LARGE_REQUEST_LIMITS }) }),
     profile: "parts",
     startsNew: true,
-    foundBySeed: 2n,
+    foundBySeed: 16n,
   },
   {
     name: "staged-parts-not-stored",

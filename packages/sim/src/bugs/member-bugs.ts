@@ -202,7 +202,7 @@ export const memberBugs: readonly Bug[] = [
     what: "a node restarts from the bootstrap plan instead of its newest cluster map",
     make: () => mapForgotten,
     profile: "members",
-    foundBySeed: 3n,
+    foundBySeed: 1n,
   },
   {
     name: "corruption-hidden",
@@ -216,7 +216,7 @@ export const memberBugs: readonly Bug[] = [
     what: "a corrupt replica is never replaced",
     make: () => corruptReplicaKept,
     profile: "members",
-    foundBySeed: 13n,
+    foundBySeed: 5n,
   },
   {
     name: "removed-votes",
@@ -230,7 +230,7 @@ export const memberBugs: readonly Bug[] = [
     what: "a learner is counted as a voter",
     make: () => learnerCounted,
     profile: "members",
-    foundBySeed: 12n,
+    foundBySeed: 1n,
   },
   {
     name: "replica-id-reused",

@@ -75,14 +75,14 @@ export const moveBugs: readonly Bug[] = [
     what: "a replica takes its first slots from the current map, also when it replays entries from before a move",
     make: () => currentMapAsked,
     ...MOVES,
-    foundBySeed: 3n,
+    foundBySeed: 7n,
   },
   {
     name: "import-survives-flush",
     what: "a flush or a swap at the destination does not end an import, so the handover succeeds without some rows",
     make: () => patched(SlotOwnership, () => ({ cancelImport() {} })),
     ...MOVES,
-    foundBySeed: 3n,
+    foundBySeed: 4n,
   },
   {
     name: "move-reorders-pipeline",

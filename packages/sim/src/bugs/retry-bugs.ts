@@ -89,14 +89,14 @@ export const retryBugs: readonly Bug[] = [
     what: "forwarded writes that are retried together all get the sequence number of the first",
     make: () => retriesRenumbered,
     profile: "default",
-    foundBySeed: 2n,
+    foundBySeed: 5n,
   },
   {
     name: "oldest-retry-only",
     what: "only the oldest of a client's pipelined retries is deduplicated, and the others take effect again",
     make: oldestRetryOnly,
     profile: "default",
-    foundBySeed: 3n,
+    foundBySeed: 5n,
   },
   {
     name: "loaded-replies-mixed",

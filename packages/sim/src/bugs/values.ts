@@ -25,7 +25,7 @@ export const valueBugs: readonly Bug[] = [
     make: () => copyReusesId,
     profile: "crashes",
     commandNames: LISTS,
-    foundBySeed: 1n,
+    foundBySeed: 31n,
   },
   {
     name: "pages-leaked",
@@ -33,7 +33,7 @@ export const valueBugs: readonly Bug[] = [
     make: () => pagesLeaked,
     profile: "crashes",
     commandNames: LISTS,
-    foundBySeed: 2n,
+    foundBySeed: 3n,
   },
   {
     name: "string-edit-lost",
@@ -51,7 +51,7 @@ export const valueBugs: readonly Bug[] = [
     profile: "crashes",
     commandNames: STRINGS,
     startsNew: true,
-    foundBySeed: 3n,
+    foundBySeed: 9n,
   },
   {
     name: "hash-seed-per-process",
@@ -67,7 +67,7 @@ export const valueBugs: readonly Bug[] = [
     make: () => fieldsByLocalClock,
     profile: "clocks",
     commandNames: FIELD_EXPIRY,
-    foundBySeed: 3n,
+    foundBySeed: 9n,
   },
   {
     name: "field-expiry-index-lost",
@@ -83,7 +83,7 @@ export const valueBugs: readonly Bug[] = [
     make: () => changedInFlush,
     profile: "tight",
     commandNames: HASHES,
-    foundBySeed: 11n,
+    foundBySeed: 5n,
   },
   {
     name: "value-version-kept",
@@ -91,7 +91,7 @@ export const valueBugs: readonly Bug[] = [
     make: () => versionKept,
     profile: "crashes",
     commandNames: HASHES,
-    foundBySeed: 2n,
+    foundBySeed: 1n,
   },
   {
     name: "page-forgotten",
@@ -131,7 +131,7 @@ export const valueBugs: readonly Bug[] = [
     make: () => lastIdForgotten,
     profile: "calm",
     commandNames: STREAMS,
-    foundBySeed: 1n,
+    foundBySeed: 3n,
   },
   {
     name: "delivery-forgotten",
