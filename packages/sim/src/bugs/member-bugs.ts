@@ -208,8 +208,8 @@ export const memberBugs: readonly Bug[] = [
     name: "corruption-hidden",
     what: "a node does not report that its replicas have corrupt rows",
     make: () => corruptionHidden,
-    profile: "disk",
-    foundBySeed: 63n,
+    profile: "members",
+    foundBySeed: 5n,
   },
   {
     name: "corrupt-replica-kept",
