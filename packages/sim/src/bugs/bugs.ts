@@ -372,8 +372,8 @@ export const bugs: readonly Bug[] = [
     what: "some processes reset a transaction's used-up limits between its time slices",
     make: () => transactionLimitsReset,
     profile: "tight",
-    commandNames: ["mset", "bitop", "del"],
-    foundBySeed: 3n,
+    commandNames: ["mset"],
+    foundBySeed: 7n,
   },
   {
     name: "scan-skips",
