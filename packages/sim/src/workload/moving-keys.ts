@@ -132,7 +132,8 @@ export class MovingKeys {
     const second = yield* sendOne(this.#options, request, random.chance(0.8) ? { when: this.#isDue } : {});
     if (first.outcome !== "done" || second.outcome !== "done") return;
     this.#options.count("moving keys: retry checked");
-    if (first.reply !== second.reply) throw broken(`INCR ${key} replied ${first.reply}, and its retry ${second.reply}`);
+    if (first.reply === second.reply) return;
+    throw broken(`INCR ${key} replied ${JSON.stringify(first.reply)}, and its retry ${JSON.stringify(second.reply)}`);
   }
 
   /** Watches a key of another slot during a move. EXEC must commit, unless that slot has moved too. */
