@@ -8,12 +8,12 @@ import { Level1Check } from "./level-1/check.ts";
 import { TransactionSlicer } from "./sliced-transaction.ts";
 
 const MANY_ARGUMENTS = 1_024;
-/** The work that one of many arguments is expected to cause. It is not charged. */
+/** The work that each argument of a very long command is expected to cause. It does not count against its limits. */
 const ARGUMENT_WORK_BYTES = 4_096;
 
 export type RunnableSpec = CommandSpec & Required<Pick<CommandSpec, "run">>;
 
-/** Runs the clients' commands of an entry on the rows, one at a time. */
+/** Runs the clients' commands of a Raft log entry on the shard's rows, one at a time. */
 export class CommandRunner {
   readonly level1: Level1Check;
   readonly transactions: TransactionSlicer;
@@ -22,7 +22,7 @@ export class CommandRunner {
    * `redis.log`.
    */
   isProposer = false;
-  /** The work that commands have been charged for. The apply loop resets it whenever it reads the clock. */
+  /** The work that commands have counted against their limits. The apply loop resets it whenever it reads the clock. */
   workBytes = 0;
   readonly #state: CommandState;
 
@@ -33,10 +33,15 @@ export class CommandRunner {
     this.transactions = new TransactionSlicer(state.context, state.scripts, clockCheckBytes);
   }
 
+  /**
+   * Runs one command. Returns NOT_RESIDENT if the command needs a row that is not resident, that is, not in memory. The
+   * caller then fetches the row and runs the command again.
+   */
   run(spec: RunnableSpec, command: CommandView, index: Index, position: number): Reply | typeof NOT_RESIDENT {
     const { context, databases, limits, scripts } = this.#state;
     if (context.level === LEVEL_1) return this.#runAtLevel1(spec, command, index, position);
     const slot = databases.storedSlotOf(command.slot);
+    // This number is the command's place: its position in the log, which is unique and the same on all replicas.
     context.version = index * PLACES + position;
     context.seed = (index * PLACES + position) | 0;
     context.begin(limits);

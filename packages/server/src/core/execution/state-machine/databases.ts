@@ -21,7 +21,7 @@ export class Databases {
   #dirty = false;
   /** False as long as the mapping is the identity. */
   #swapped = false;
-  /** The place of the last SWAPDB that this process has applied. */
+  /** The place (position in the log) of the last SWAPDB that this process has applied. */
   swappedAt = 0;
   /**
    * By the store's number: the place of the last SWAPDB that moved the database at level 3, or 0. WATCH depends on it,

@@ -36,7 +36,7 @@ export class ShardKeyHistory implements KeyHistory {
   readonly #counts: LookupCounts;
   readonly #ownership: Pick<SlotOwnership, "historyOf"> | undefined;
   #deletions: Float64Array | undefined;
-  /** Any key may have been deleted at this place: by a flush, or because the table did not exist yet. */
+  /** Any key may have been deleted at this place (log position): by a flush, or because the table did not exist yet. */
   #anyDeletedAt = 0;
   /**
    * By hash, the keys that WATCH has found absent and that have not been written since, with the place of the WATCH.

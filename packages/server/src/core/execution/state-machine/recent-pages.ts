@@ -44,7 +44,7 @@ export class RecentPages {
     return at < 0 ? undefined : this.#bytes[at];
   }
 
-  /** The place of a page that the caller is about to change, or 0 if the page was not read recently. */
+  /** The address of a page that the caller is about to change, or 0 if the page was not read recently. */
   addressToEdit(slot: number, valueId: number, number: number): number {
     const at = this.#find(slot, valueId, number);
     if (at < 0) return 0;

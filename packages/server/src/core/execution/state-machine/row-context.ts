@@ -59,9 +59,11 @@ const LOST_PAGE = err(
 type Counts = Pick<KeyCounts, "change" | "changeExpiring" | "changeHashesWithTtls" | "keysIn">;
 
 /**
- * A command's view of the rows. It hides expired keys, maintains the key counts, records missing rows and charges the
- * command's work. Expiry is judged by log time, and for a read also by the leader's clock. Once a command exceeds a
- * limit, every row looks absent from memory, so the command ends without effect.
+ * A command's view of the rows. It hides expired keys, maintains the key counts, records the rows that are not resident
+ * (in memory), and charges the command's work, that is, counts it against the command's limits. Expiry is judged by log
+ * time (the highest leader timestamp applied so far), and for a read also by the leader's clock. Once a command exceeds
+ * a limit, every row looks absent from memory, so the command ends without effect. A large value is stored in pages.
+ * The row under its key, the head row, holds the value id by which those pages are named.
  */
 export class RowContext extends CommandBudget implements CommandContext, PageBudget, SlicedContext {
   nowMs = 0;
@@ -85,13 +87,13 @@ export class RowContext extends CommandBudget implements CommandContext, PageBud
   keysNeeded: number | undefined;
   readonly scripts: Scripts;
   readonly pages: ShardPages;
-  /** The seed of the command's random numbers: its place for a write, and a number from the request for a read. */
+  /** The seed of the command's random numbers: a write's position in the log, or a number from a read's request. */
   seed = 0;
   readonly #keyspace: CommandKeyspace;
   readonly #counts: Counts;
   readonly #databases: Databases;
   readonly databases: DatabaseChanges | undefined;
-  /** The locks of a batch of the coordinator. The caller sets them after `begin`. */
+  /** The locks that the coordinator holds here for cross-shard requests. The caller sets them after `begin`. */
   locks: LockCheck | undefined;
   /** The command has seen a key or a field as expired. */
   hasSeenExpiry = false;
@@ -330,7 +332,7 @@ export class RowContext extends CommandBudget implements CommandContext, PageBud
     // A row without an expiry time has neither pages nor fields with a TTL, so its value need not be read.
     const beforeMs =
       oldExpiresAtMs > 0 ? this.#releaseOldValue(slot, key, id === 0 ? undefined : row.payload, before) : 0;
-    // A copied collection has an id even while it has no pages. Level 2 wrongly allocates that id a second time.
+    // A copied collection has an id even without pages, so reserve it. Format level 2 wrongly allocates it again.
     if (id !== 0 && this.level >= LEVEL_3) this.pages.consumeId(id);
     if (beforeMs !== nextExpiryMs) this.#setFieldExpiry(slot, key, beforeMs, nextExpiryMs);
     // The key index flags only keys with a TTL. NEVER_MS sets that flag, so that a later SET or DEL reads this row
@@ -372,17 +374,23 @@ export class RowContext extends CommandBudget implements CommandContext, PageBud
     return nextExpiryOf(payload);
   }
 
+  /**
+   * Whether the old value's pages are still in use. Format level 2 could give the same id to several values. Level 3
+   * calls an id from that time a legacy id, and does not trust it to identify a value (see `btree/value-id.ts`).
+   */
   #isStillReferenced(slot: Slot, key: Uint8Array, payload: Uint8Array, next: Uint8Array | undefined): boolean {
     const id = idOf(payload);
     if (this.level >= LEVEL_3 && hasLegacyId(payload)) {
-      // Other keys may have the same legacy id, but such an id never moves between keys.
+      // Keys may share a legacy id, but it never moves between keys. If this key keeps the id, it keeps the value.
       if (next !== undefined && hasLegacyId(next)) return idOf(next) === id;
+      // Otherwise the pages stay in use only if this command has claimed the id, making it exclusive to this value.
       if (!this.pages.isClaimedBy(slot, id, key)) return false;
     }
     if (next !== undefined && this.#trustedIdOf(next) === id) return true;
     return this.#retainedIds?.has(this.#nameOf(slot, id)) === true;
   }
 
+  /** Returns the value id in a head row, or 0 if there is none. From level 3 on, a legacy id counts as none. */
   #trustedIdOf(payload: Uint8Array): number {
     return this.level < LEVEL_3 ? idOf(payload) : exclusiveIdOf(payload);
   }
@@ -461,16 +469,14 @@ export class RowContext extends CommandBudget implements CommandContext, PageBud
     this.#retainedIds = undefined;
   }
 
-  /**
-   * Like `change`, for the rows of a committed batch. The batch has already unlinked the pages of the replaced values.
-   */
+  /** Like `change`, for a cross-shard commit. The caller has already released the pages of the replaced values. */
   install(changes: readonly RowChange[]): void {
     this.#isInstalling = true;
     this.change(changes);
     this.#isInstalling = false;
   }
 
-  /** This charges nothing, because other replicas may have run the command in one time slice and never call it. */
+  /** This charges nothing, because a replica that runs the whole transaction in one time slice never calls it. */
   areResident(changes: Iterable<RowChange>): boolean {
     let areResident = true;
     for (const { slot: given, key } of changes) {

@@ -48,8 +48,8 @@ class PendingRead implements ScheduledWork {
   readonly read: Rerouted;
   readonly stale: boolean;
   /**
-   * The applied place (`AppliedState.place`) at which the read first had to wait, so that later requests could overtake
-   * it.
+   * The applied place, that is, the log position of the next command to apply, when the read first had to wait. From
+   * then on, later requests could overtake it.
    */
   since: number | undefined = undefined;
   /** Once the read has met a key that expired only by the clock, it judges expiry by this time at most. */

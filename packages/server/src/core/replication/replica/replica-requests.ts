@@ -16,7 +16,10 @@ export const REPLICA_PENDING_READS_MAX = 65_536;
 
 const READ_TIMEOUT: Reply = { type: "error", kind: "CLUSTERDOWN", text: "The read could not be confirmed in time" };
 
-/** The requests in flight at one replica. Writes are batched into Raft proposals, and reads into ReadIndex rounds. */
+/**
+ * The requests in flight at one replica. Writes are collected into a batch, which is proposed as one Raft log entry.
+ * Reads that wait at the same time share one ReadIndex round.
+ */
 export class ReplicaRequests {
   readonly proposals: Proposals;
   readonly #node: NodeServices;
@@ -33,13 +36,13 @@ export class ReplicaRequests {
     this.#serving = new ReadServer(node, replica, this);
     const lengthNow: LengthNow = (slot, key, mayMove) => {
       const { applied, level, keyspace } = replica.stateMachine;
-      // From level 2 on rows are fetched command by command, so the length of a row that is not in memory does not
-      // matter.
+      // From format level 2 on, rows are fetched command by command, so the length of a row that is not in memory does
+      // not matter.
       if (level > LEVEL_1) return keyspace.lengthOf(slot, key) ?? 0;
       // Until the leader has applied an entry of its own term, entries of earlier leaders may still change any value.
       return applied.term === replica.term && !mayMove ? keyspace.lengthOf(slot, key) : undefined;
     };
-    // The state machine of the meta group does not assemble parts, and its writes are small.
+    // A large write is split into parts. The meta group's state machine cannot join them, and its writes are small.
     const largeLimits = replica.group === META_GROUP ? undefined : node.largeRequests;
     this.proposals = new Proposals(lengthNow, undefined, undefined, largeLimits);
   }
@@ -65,6 +68,7 @@ export class ReplicaRequests {
     return this.proposals.hasWritesInDoubt;
   }
 
+  /** Whether a large write, which is split over several log entries, is waiting or has not been fully applied. */
   get isStaging(): boolean {
     return this.proposals.isStaging;
   }
@@ -157,8 +161,8 @@ export class ReplicaRequests {
    * leader may commit them.
    */
   takeOnStepDown(): Rerouted[] {
-    // Until the Raft core has accepted or dropped the pending batch, later writes stay too. Otherwise they could
-    // overtake that batch.
+    // Until the Raft core has accepted or dropped the last proposed entry, later writes stay too. Otherwise they could
+    // overtake the writes in that entry.
     const writes = this.proposals.awaitsCore ? [] : this.proposals.takeUnproposed();
     // Reads with a confirmed ReadIndex are rerouted too. By the time they ran here, the new leader might have served
     // requests that were sent after them.

@@ -38,7 +38,8 @@ const NOT_YET = "the newest level is not in force yet";
 type ReplicaRole = "leader" | "inDoubt" | "follower" | "unavailable" | "absent";
 
 /**
- * The kinds of requests that are routed differently:
+ * The kinds of requests that are routed differently. A session numbers a sender's writes to a shard, so that the shard
+ * can deduplicate retries. A node forwards writes in its own session, and a client may have a session too.
  * - `forwarded`: forwarded by another node, or by this node to itself.
  * - `staleRead`: a read that any replica may serve.
  * - `write`: a write whose order this node has to keep.
@@ -72,7 +73,8 @@ const ROUTES: Readonly<Record<Kind, Readonly<Record<ReplicaRole, Route>>>> = {
 /**
  * Routes each request: to the local replica if it leads, to the leader's node, or back to a client that wants
  * redirections. Requests without a route wait in order. After LEADERLESS_HOLD_MS they fail with CLUSTERDOWN, which
- * promises that they had no effect. Requests that wait for room in the coordinator's queue have more time.
+ * promises that they had no effect. Requests for the coordinator, which runs those whose keys are in several shards,
+ * have more time while they wait for room in its queue.
  */
 export class Router {
   readonly #dependencies: RoutingDependencies;
@@ -99,6 +101,7 @@ export class Router {
   route(group: GroupId, request: Request, args: readonly Uint8Array[]): void {
     const queue = this.#queues.get(group);
     const arrivedMs = this.#arrivals.nowMs();
+    // A message from the coordinator skips the queue, because queued client requests may be waiting for that message.
     const mayPass = queue === undefined || isFromCoordinator(request.spec.opcode);
     if (mayPass && this.#dispatch(group, request, args, arrivedMs)) return;
     if (this.#waiting >= WAITING_REQUESTS_MAX || this.#waitingBytes >= WAITING_BYTES_MAX) {
@@ -265,7 +268,8 @@ export class Router {
   }
 
   /**
-   * Rejects a command. In a session the error must go through the log (see `Refusal`). Otherwise it is sent at once.
+   * Rejects a command with an error for the client. If the command is in a session, the error must go through the log,
+   * because the session's sequence numbers must not have gaps (see `Refusal`). Otherwise the error is sent at once.
    */
   #refuseAsLeader(replica: Replica, request: Request, error: ErrorReply, arrivedMs: number): void {
     if (request.origin === undefined) return request.complete(error);
@@ -284,6 +288,7 @@ export class Router {
       request.complete(movedReply(request.slot, map.current.nodes.get(node)?.addresses));
       return true;
     }
+    // The batch meant here is a group of requests that the coordinator runs across shards, not a Raft entry.
     const isBatchMessage = isFromCoordinator(request.spec.opcode);
     if (this.#out.full && !isBatchMessage) return false;
     // How a client's session is encoded depends on the leader's version.
@@ -316,7 +321,9 @@ const mayNotKnowLevel = ({ stateMachine, term }: Replica, { origin }: Request): 
 
 const tooNew = (why: string): ErrorReply => err(new SherdError("SHERD_LEVEL_NOT_YET", `${why}.`).message);
 
-/** Why this node, as the shard's leader, rejects the command. Returns undefined if it does not. */
+/**
+ * Returns the error with which this node, as the shard's leader, rejects the command, or undefined if there is none.
+ */
 function refusalOf(replica: Replica, request: Request, { hints, name }: RoutingDependencies): ErrorReply | undefined {
   if (request instanceof ForwardedRequest && request.refusal !== undefined) return request.refusal;
   if (!hints.eligibility.diskFull || !request.spec.flags.includes("denyoom")) return undefined;
@@ -326,6 +333,7 @@ function refusalOf(replica: Replica, request: Request, { hints, name }: RoutingD
   );
 }
 
+/** Fails a request with the error `reply`. A forwarded request is returned to the node that sent it instead. */
 function refuse(request: Request, reply: Reply): void {
   if (request.returnToSender !== undefined) request.returnToSender();
   else request.complete(reply);

@@ -53,7 +53,7 @@ export const CONNECTIONS_INFLIGHT_MAX = 8_192;
  */
 const ONCE_ARGS = 4;
 
-/** A local command that waits until all earlier commands have their replies. */
+/** A local command, which this node answers without a shard. It waits until all earlier commands have their replies. */
 interface HeldLocal {
   readonly spec: CommandSpec;
   readonly args: readonly Uint8Array[];
@@ -70,6 +70,7 @@ interface HeldLocal {
  * of them, the later reads are repeated after it, because they may have seen an older state than the retry will.
  *
  * ACL: each command is checked when it is parsed. A held command is checked again if the user's rules have changed.
+ * In this file, a `refusal` is an error for the client, such as an ACL denial, with which a command is rejected.
  */
 export class CommandIntake {
   readonly #client: Client & ScheduledWork;
@@ -117,7 +118,10 @@ export class CommandIntake {
     return this.#held !== undefined;
   }
 
-  /** Whether another command may start, given the limits on commands in flight and on unread replies. */
+  /**
+   * Whether another command may start, given the limits on commands in flight and on unread replies. Nothing starts
+   * while the sender still has to pass a request to the coordinator because a shard refused it (see `RequestSender`).
+   */
   get mayStart(): boolean {
     if (this.#deferred !== undefined || this.#isSelecting() || this.#sender.hasRefused) return false;
     if (this.#large.isRunning) return false;
@@ -178,7 +182,9 @@ export class CommandIntake {
     }
   }
 
-  /** Moves the next block of the backlog into the parser. Returns false if the backlog is empty. */
+  /**
+   * Moves the next block of the backlog (input that is not parsed yet) into the parser. Returns false if it is empty.
+   */
   #refill(): boolean {
     const chunk = this.#client.backlog.shift();
     if (chunk === undefined) return false;
@@ -253,7 +259,7 @@ export class CommandIntake {
   /** Starts a command on keys. Returns false if the command must wait. */
   #route(spec: CommandSpec, args: readonly Uint8Array[], origin: CommandOrigin | undefined): boolean {
     const client = this.#client;
-    // A session stores one reply for the command, so a command in a session is never split.
+    // A session stores one reply per command to answer retries, so a command in a session is never split by shard.
     const route =
       origin === undefined
         ? this.#dispatcher.route(spec, args, client, true)
@@ -281,8 +287,8 @@ export class CommandIntake {
     this.#held = undefined;
     const refusal = this.#refusalSince(held);
     if (refusal !== undefined) {
-      // A rejected WATCH must be cancelled, or a later EXEC would wait for ever for the key versions that it was to
-      // read.
+      // A rejected WATCH must be cancelled. It will never read its keys' versions, and a later EXEC would wait for them
+      // for ever.
       if (held instanceof WatchRequest) held.cancel();
       return this.#reject(held.spec, held.args, refusal);
     }
@@ -332,7 +338,8 @@ export class CommandIntake {
     if (spec.family === "transactions") return this.#transact(spec, args, origin);
     if (spec.family === "sessions") return this.#changeSession(spec, args);
     if (!this.#replies.empty || this.#shared.pause.holdsCommand(spec)) return this.#hold({ spec, args, origin });
-    // Only expensive local work needs admission. The work of a command with an opcode is admitted by its shards.
+    // Only expensive local work needs admission control here. A command with an opcode does its work on shards, which
+    // apply admission control themselves.
     if (spec.opcode > 0 || !isExpensive(spec, this.#shared.pubsub)) return this.#runLocal(spec, args);
     return this.#runWhenAdmitted({ spec, args, origin }, () => this.#runLocal(spec, args));
   }

@@ -10,8 +10,15 @@ import { COORDINATOR, type InFlightRequest, RefusedRequests, type ShardOrder } f
 import type { Client, SharedState } from "./state/index.ts";
 
 /**
- * Sends one client's requests to the shards and to the coordinator, when their order and admission control allow it. It
- * also sends them again: reads whose replies were dropped, and requests that a shard has refused.
+ * Sends one client's requests when their order and admission control allow it. A request goes to the shard that owns
+ * its keys, or to the coordinator, which runs the requests whose keys are in several shards.
+ *
+ * A shard *refuses* a request, without running it, if one of its keys is locked or belongs to another shard. The client
+ * does not see this: the request is sent again, to the coordinator. Later pipelined writes must not overtake a refused
+ * write, so the connection gives its writes a common id. The writes with the same id are called a *chain*. Once a shard
+ * has refused one write of a chain, it refuses the rest too (see `ChainFeature`).
+ *
+ * This class also repeats reads whose replies were dropped.
  */
 export class RequestSender {
   readonly #client: Client & ScheduledWork;
@@ -20,9 +27,9 @@ export class RequestSender {
   readonly #dispatcher: Dispatcher;
   readonly #order: ShardOrder;
   readonly #refused: RefusedRequests;
-  /** The chain id of the next write (see `ChainFeature`). The first write after a refusal starts a new chain. */
+  /** The chain id of the next write. After a shard has refused a write, the next write starts a new chain. */
   #chain: number = NO_CHAIN;
-  /** The value of `NodeApi.ownerChanges` when the requests in flight were routed. It changes when slots move. */
+  /** The value of `NodeApi.ownerChanges` when the last request started. That counter grows when slots move. */
   #ownerChanges: number;
 
   constructor(client: Client & ScheduledWork, shared: SharedState) {
@@ -35,12 +42,14 @@ export class RequestSender {
     this.#refused = new RefusedRequests(client.replies, client.order);
   }
 
-  /** Whether requests wait to be sent to the coordinator. No command may start meanwhile. */
+  /** Whether any refused requests are waiting to be sent to the coordinator. No command may start meanwhile. */
   get hasRefused(): boolean {
     return this.#refused.count > 0;
   }
 
-  /** Sends the request and queues its reply. Returns false, and does neither, if the request must wait. */
+  /**
+   * Sends the request and reserves its position in the reply queue. If it must wait, does neither and returns false.
+   */
   start(request: InFlightRequest): boolean {
     const client = this.#client;
     const { ownerChanges } = this.#node;
@@ -48,15 +57,17 @@ export class RequestSender {
     const isOrdered = client.orderedPipelines ?? clusterSettingsOf(this.#node.map).orderedPipelines;
     if (this.#shared.pause.holds(request.write) || !this.#order.mayStart(request, isOrdered)) return false;
     if (request.write && !this.#dispatcher.admitWrite(request, client)) return false;
-    // A script that may need the coordinator runs alone, so that no later command overtakes it. A client with its own
-    // session is exempt, because it keeps the order of its writes itself.
+    // A script may use keys of other shards, and is then refused and run later by the coordinator. So that no later
+    // command overtakes it, such a script is exclusive: requests to other shards wait until it has completed. This is
+    // not needed if the client numbers its writes in its own session (`origin`), because it then keeps their order.
     if (request.script !== NO_SCRIPT && request.origin === undefined) {
       request.isExclusive = this.#dispatcher.mayLeaveShard(request.script);
     }
-    // If slots have just moved, the keys of this request may now be in several shards, so it also runs alone.
+    // If slots have just moved, the keys of this request may now be in several shards, so it is exclusive too.
     request.isExclusive ||= ownerChanges !== this.#ownerChanges;
     this.#ownerChanges = ownerChanges;
-    // A chained write may be sent to the coordinator, which cannot run log operations such as opening a session.
+    // Any write in a chain may be refused and end up at the coordinator. The coordinator cannot run internal commands,
+    // such as opening a session, so these stay out of the chain. They are the ones without `spec.run`.
     if (request.write && request.group !== COORDINATOR && request.spec.run !== undefined) {
       if (this.#chain === NO_CHAIN) this.#chain = this.#dispatcher.nextChain();
       request.chain = this.#chain;
@@ -73,8 +84,8 @@ export class RequestSender {
   }
 
   /**
-   * Routes the request again after slots have moved. Returns false while other requests are in flight, because the
-   * former owner may still refuse one, and this request must not overtake it.
+   * Looks up the request's shard again after slots have moved. Returns false while other requests are in flight,
+   * because a slot's former shard may still refuse one of them, and this request must not overtake that one.
    */
   #followMove(request: InFlightRequest): boolean {
     if (!this.#order.isIdle) return false;
@@ -88,7 +99,7 @@ export class RequestSender {
     this.#node.coordinate(request);
   }
 
-  /** Repeats the reads whose replies were dropped as outdated or too large to buffer. */
+  /** Repeats the reads whose replies were dropped, because they were outdated or too large to buffer. */
   repeatReads(): void {
     this.#client.replies.repeatReads((request) => {
       this.#shared.requestsInFlight += 1;
@@ -96,7 +107,7 @@ export class RequestSender {
     });
   }
 
-  /** Sends refused requests to the coordinator, if it is their turn. */
+  /** Sends the refused requests to the coordinator, once no other request of the client is running. */
   resendRefused(): void {
     if (!this.hasRefused) return;
     const { count } = this.#refused;
@@ -104,7 +115,10 @@ export class RequestSender {
     if (this.#refused.count < count) this.#node.requestIteration();
   }
 
-  /** A read returns the current data, possibly much later, so it is checked against the current ACL rules. */
+  /**
+   * Sends a request again. A read will return the data as it is now, possibly much later than it was first checked, so
+   * it must pass the current ACL rules. Here `refusal` is the ACL error for the client, not a refusal by a shard.
+   */
   #sendAgain(request: InFlightRequest): void {
     const refusal = request.write ? undefined : requestRefusalOf(request, this.#client, this.#shared);
     if (refusal === undefined) return this.#send(request);
@@ -112,6 +126,7 @@ export class RequestSender {
     this.#node.requestIteration();
   }
 
+  /** A shard has refused the request. It now waits until `resendRefused` sends it to the coordinator. */
   onRefused(request: InFlightRequest): void {
     if (request.write) this.#chain = NO_CHAIN;
     if (request.script !== NO_SCRIPT) this.#dispatcher.scripts.refused(request.script);
@@ -125,7 +140,7 @@ export class RequestSender {
     this.#dispatcher.release(request);
   }
 
-  /** The client has disconnected. Call this before the reply queue is cleared. */
+  /** Call this when the client has disconnected, before the reply queue is cleared. Its refused writes still run. */
   close(): void {
     this.#refused.close();
   }

@@ -50,7 +50,7 @@ export class InFlightRequest extends ReplyEntry implements CostedRequest, TimedR
   /** The shard of `slot`, or COORDINATOR. */
   group: GroupId;
   readonly write: boolean;
-  /** See `Request.chain`. */
+  /** The id shared by pipelined writes, so that a shard that refuses one also refuses the rest (`Request.chain`). */
   chain: number = NO_CHAIN;
   /** The result of `scriptIdOf` for a script, or of `combinedScriptId` for the scripts of a transaction. */
   script: number = NO_SCRIPT;
