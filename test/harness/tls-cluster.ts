@@ -8,7 +8,7 @@ export const NODES = ["node-1", "node-2", "node-3"] as const;
 interface Place {
   readonly cluster: TestCluster;
   readonly authority: TestAuthority;
-  /** Of each node, for clients and for nodes alike. */
+  /** Each node's certificate files. The node uses them for both client and peer connections. */
   readonly files: Map<string, IssuedFiles>;
   readonly client: IssuedFiles;
   /** What clients present and trust. */

@@ -10,7 +10,7 @@ test("a node with a certificate of another CA is rejected while the others conti
   const { cluster, files } = await place();
   await cluster.startAll();
   await cluster.kill("node-3");
-  const theirs = await TestAuthority.create("somebody else's authority");
+  const theirs = await TestAuthority.create("an untrusted CA");
   const right = files.get("node-3") as IssuedFiles;
   files.set("node-3", await theirs.issue("node-3"));
   const intruder = cluster.spawn("node-3");

@@ -28,7 +28,7 @@ test(
     }
     expect(await admitting(cluster, ADMIN)).toEqual(names);
 
-    // One change at one node; whoever made it meets it there at once, and the others hear of it.
+    // A change takes effect at once on the node that received it, and then propagates to the other nodes.
     const admin = await dial(cluster, "node-1", ADMIN);
     expect(await ask(admin, "ACL", "SETUSER", "alice", "on", ">pw", "~app:*", "+@all", "-@admin")).toBe('"OK"');
     expect(await admitting(cluster, ALICE, ["node-1"])).toEqual(["node-1"]);

@@ -192,7 +192,7 @@ function passIdleTime(cluster: TestCluster, keepAlive: () => void): void {
   }
 }
 
-test("a retry does not run again after its session has expired at the new owner and has been adopted anew", () => {
+test("a retry does not run again after its session expires at the new owner and is copied there again", () => {
   const cluster = new TestCluster(2);
   const write = openSession(cluster, 1, 2 ** 45);
   moveA(cluster, 1);
