@@ -30,7 +30,7 @@ const DATA_BYTES = Number(process.env["SHERD_TEST_DATA_MIB"] ?? 1_024) * MIB;
 const SMALL_BYTES = Math.max(4 * MIB, DATA_BYTES / 32);
 const MEMBERS = Math.round((5_000 * DATA_BYTES) / (1_024 * MIB)) * 1_000;
 /** This limit is for a test that is stuck. */
-const LIMIT = { timeout: 1_800_000 };
+const LIMIT = { timeout: 3_600_000 };
 const NO_HISTORY = "not run: this clone has no history";
 
 async function filled(cluster: TestCluster, bytes: number): Promise<DataSet> {

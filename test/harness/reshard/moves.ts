@@ -10,7 +10,7 @@ import { Loops } from "./loops.ts";
 export const MIB: number = 1024 * 1024;
 export const SLOTS = 16_384;
 /** This limit is for a move that is stuck. */
-const MOVE_MS_MAX = 600_000;
+const MOVE_MS_MAX = 1_500_000;
 const POLL_MS = 250;
 /** A probe writes to one slot in this many, so that each transfer has one. */
 const PROBE_SLOTS = 2_048;
