@@ -1,0 +1,30 @@
+/**
+ * rdb: the serialization format of Redis and Valkey, for files and for the payloads of DUMP and FUNCTION DUMP.
+ *
+ * It reads every encoding of Redis 2 to 8 and of Valkey, and writes one encoding for each type. A decoder is a
+ * coroutine that yields when it needs input, so the same code reads a payload at once and a file as a stream.
+ *
+ * Invariants
+ * - Any input is either decoded or rejected with `InvalidRdb`. The memory in use does not grow with a value's size,
+ *   except for a single element and the consumer groups of a stream.
+ * - RESTORE and DUMP run in log entries. What this folder accepts and writes is therefore part of format level 3, and
+ *   a later change must depend on the level.
+ *
+ * It does not: know about rows or commands, or do I/O.
+ */
+export { InvalidRdb, Type as RdbType, type Vendor } from "./format.ts";
+export { type Decoding, RdbInput } from "./input.ts";
+export { LZF_RATIO_MAX } from "./lzf.ts";
+export {
+  decodeFunctions,
+  decodeValue,
+  encodeFunctions,
+  encodeValue,
+  openPayload,
+  type Payload,
+  payloadTypeOf,
+} from "./payload.ts";
+export { type FileVisitor, isRdb, type KeyHeader, MAGIC_BYTES, readFile } from "./read-file.ts";
+export { valueTypeOf } from "./read-value.ts";
+export * from "./value.ts";
+export { RDB_TARGETS, RdbFileWriter, type RdbTarget } from "./write-file.ts";

@@ -1,0 +1,59 @@
+import { ByteWriter, latin1, putU32BigEndian } from "../base/index.ts";
+import { Prefix } from "./format.ts";
+import type { Integer } from "./integers.ts";
+import { lzfCompress } from "./lzf.ts";
+
+/** Shorter strings rarely become shorter by compression. */
+const COMPRESSED_BYTES_MIN = 64;
+/** The length of -2147483648. */
+const INT32_DIGITS_MAX = 11;
+
+/** Returns the 32-bit integer that has exactly this decimal form, if there is one. */
+function int32Of(bytes: Uint8Array): number | undefined {
+  const last = bytes[bytes.length - 1];
+  if (bytes.length > INT32_DIGITS_MAX || last === undefined || last < 0x30 || last > 0x39) return undefined;
+  const text = latin1(bytes);
+  const value = Number(text) | 0;
+  return String(value) === text ? value : undefined;
+}
+
+/** Writes the primitives of RDB. */
+export class RdbOutput extends ByteWriter {
+  /** Writes an unsigned integer of up to 64 bits in RDB's encoding for lengths. */
+  count(value: Integer): void {
+    if (value < 0x40) return this.u8(Number(value));
+    if (value < 0x4000) {
+      this.u8(0x40 | (Number(value) >>> 8));
+      return this.u8(Number(value));
+    }
+    const isWide = value >= 2 ** 32;
+    this.u8(isWide ? Prefix.length64 : Prefix.length32);
+    if (isWide) this.#u32BigEndian(Number(BigInt(value) >> 32n));
+    this.#u32BigEndian(Number(BigInt.asUintN(32, BigInt(value))));
+  }
+
+  #u32BigEndian(word: number): void {
+    const at = this.skip(4);
+    putU32BigEndian(this.raw, at, word);
+  }
+
+  /** Writes a string in the shortest encoding. */
+  string(bytes: Uint8Array): void {
+    const integer = int32Of(bytes);
+    if (integer !== undefined) return this.#integer(integer);
+    const packed = bytes.length >= COMPRESSED_BYTES_MIN ? lzfCompress(bytes) : undefined;
+    if (packed !== undefined) {
+      this.u8(Prefix.lzf);
+      this.count(packed.length);
+    }
+    this.count(bytes.length);
+    this.bytes(packed ?? bytes);
+  }
+
+  #integer(value: number): void {
+    const prefix =
+      (value << 24) >> 24 === value ? Prefix.int8 : (value << 16) >> 16 === value ? Prefix.int16 : Prefix.int32;
+    this.u8(prefix);
+    for (let byte = 0; byte < 1 << (prefix - Prefix.int8); byte += 1) this.u8(value >> (8 * byte));
+  }
+}

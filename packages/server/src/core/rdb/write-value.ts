@@ -1,0 +1,83 @@
+import { Type, type Vendor, Version } from "./format.ts";
+import type { RdbOutput } from "./output.ts";
+import type { ValueSource } from "./value.ts";
+import { writeStream } from "./write-stream.ts";
+
+/*
+ * Values are written in the oldest encodings that hold their data, so that as many servers as possible can read them.
+ * A server converts a small collection to its own compact encoding when it loads it. The vendor matters only for a
+ * hash whose fields have TTLs.
+ */
+
+/** Redis refuses a later expiry time for a field. It is in the year 4199. */
+const REDIS_FIELD_EXPIRY_MS_MAX = 2 ** 46 - 1;
+
+export const hasFieldTtls = (value: ValueSource): boolean => value.type === "hash" && value.earliestExpiryMs !== 0;
+
+/** The type byte for what `writeValue` writes. */
+export function encodingOf(value: ValueSource, vendor: Vendor): number {
+  if (hasFieldTtls(value)) return vendor === "redis" ? Type.hashWithRelativeTtls : Type.hashWithAbsoluteTtls;
+  return value.type === "stream" ? Type.streamWithCounters : Type[value.type];
+}
+
+/** The version for a payload with that encoding. */
+export function versionOf(value: ValueSource, vendor: Vendor): number {
+  if (hasFieldTtls(value)) return vendor === "redis" ? Version.redisFieldTtls : Version.valkey;
+  return value.type === "stream" ? Version.redis7 : Version.redis5;
+}
+
+/** Writes a value without its type byte. It yields after each element, so that the caller can empty or limit `out`. */
+export function* writeValue(out: RdbOutput, value: ValueSource, vendor: Vendor): Generator<void> {
+  switch (value.type) {
+    case "string":
+      return yield* writeString(out, value.length, value.pieces);
+    case "hash":
+      return yield* writeHash(out, value, vendor);
+    case "stream":
+      return yield* writeStream(out, value.entries, value.state);
+    case "zset":
+      out.count(value.count);
+      for (const { member, score } of value.members) {
+        out.string(member);
+        out.f64(score);
+        yield;
+      }
+      return;
+    default:
+      out.count(value.count);
+      for (const member of value.members) {
+        out.string(member);
+        yield;
+      }
+  }
+}
+
+/** A string in several pieces is not compressed, because the compressed length would have to come first. */
+function* writeString(out: RdbOutput, length: number, pieces: Iterable<Uint8Array>): Generator<void> {
+  let isFirst = true;
+  for (const piece of pieces) {
+    if (isFirst && piece.length === length) return out.string(piece);
+    if (isFirst) out.count(length);
+    isFirst = false;
+    out.bytes(piece);
+    yield;
+  }
+}
+
+function* writeHash(out: RdbOutput, hash: ValueSource & { type: "hash" }, vendor: Vendor): Generator<void> {
+  const layout = hash.earliestExpiryMs === 0 ? undefined : vendor;
+  const earliestMs = Math.min(hash.earliestExpiryMs, REDIS_FIELD_EXPIRY_MS_MAX);
+  if (layout === "redis") out.u64(earliestMs);
+  out.count(hash.count);
+  for (const { name, value, expiresAtMs } of hash.fields) {
+    if (layout === "redis")
+      out.count(expiresAtMs === 0 ? 0 : Math.min(expiresAtMs, REDIS_FIELD_EXPIRY_MS_MAX) - earliestMs + 1);
+    out.string(name);
+    out.string(value);
+    if (layout === "valkey" && expiresAtMs !== 0) out.u64(expiresAtMs);
+    else if (layout === "valkey") out.bytes(MINUS_ONE);
+    yield;
+  }
+}
+
+const MINUS_ONE = new Uint8Array(8).fill(0xff);
