@@ -62,8 +62,10 @@ const UPGRADE_WARNING = [
 ].join("\n");
 
 export function formatStatus(status: ClusterStatus): string {
+  const hasZones = status.nodes.some(({ zone }) => zone !== undefined);
   const nodes = status.nodes.map((node) => [
     node.name,
+    ...(hasZones ? [node.zone ?? "-"] : []),
     node.leaving === undefined ? node.state : `${node.state}, ${node.leaving}`,
     `${node.leads}`,
     `${node.replicas}`,
@@ -95,7 +97,10 @@ export function formatStatus(status: ClusterStatus): string {
   return [
     `cluster ${status.clusterId}, map version ${status.mapVersion}${levelOf(status)}`,
     "",
-    ...table([["NODE", "STATE", "LEADS", "REPLICAS", "HOST", "RESP", "CLUSTER", "GRPC", "HTTP"], ...nodes]),
+    ...table([
+      ["NODE", ...(hasZones ? ["ZONE"] : []), "STATE", "LEADS", "REPLICAS", "HOST", "RESP", "CLUSTER", "GRPC", "HTTP"],
+      ...nodes,
+    ]),
     ...(problems.length === 0 ? [] : ["", ...problems]),
     "",
     ...table([

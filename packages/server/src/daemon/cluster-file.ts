@@ -143,7 +143,16 @@ export function checkClusterFile(value: unknown, from: string): ClusterFile {
  * SHERD_CONFIG_INVALID.
  */
 export function checkHost(text: string, option: string, use: "reach" | "listen"): void {
-  const result = (use === "listen" ? listenSchema : hostSchema).safeParse(text);
+  checkOption(use === "listen" ? listenSchema : hostSchema, text, option);
+}
+
+/** Validates a name given in `option`. Throws SHERD_CONFIG_INVALID. */
+export function checkName(text: string, option: string): void {
+  checkOption(nameSchema, text, option);
+}
+
+function checkOption(schema: z.ZodType<string>, text: string, option: string): void {
+  const result = schema.safeParse(text);
   if (result.success) return;
   throw new SherdError("SHERD_CONFIG_INVALID", `${option} ${quoted(text)}: ${describeIssues(result.error)}.`);
 }

@@ -218,6 +218,7 @@ async function openNodeOn(
     addresses: config.addresses,
     bootCounter: config.bootCounter,
     directory: config.directoryId,
+    zone: config.zone,
   };
   const identity = {
     nodeId: config.nodeId,

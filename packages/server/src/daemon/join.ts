@@ -57,12 +57,12 @@ export async function joinOrBootstrap(
 }
 
 async function ask(
-  { name, addresses, bootCounter, directoryId: directory, seeds }: NodeConfig,
+  { name, addresses, bootCounter, directoryId: directory, zone, seeds }: NodeConfig,
   { plan, token }: JoinState,
   env: Env,
   network: Pick<Network, "dial">,
 ): Promise<readonly JoinReply[]> {
-  const info = { id: memberIdOf(directory), name, addresses, bootCounter, directory };
+  const info = { id: memberIdOf(directory), name, addresses, bootCounter, directory, zone };
   const knock = { info, ...(plan && { plan }), ...(token !== undefined && { token }) };
   let ticks: NodeJS.Timeout | undefined;
   try {

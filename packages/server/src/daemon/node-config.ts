@@ -23,6 +23,8 @@ interface GrpcSettings {
 
 /** The settings that pass unchanged from the options to the node. */
 export interface GivenSettings {
+  /** Nodes of one zone may fail together. */
+  readonly zone?: string | undefined;
   /** Undefined if no port uses TLS. */
   readonly tls?: TlsSettings;
   /** Allows unprotected ports on a non-loopback address, which otherwise fails with SHERD_INSECURE. */

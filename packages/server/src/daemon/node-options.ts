@@ -13,6 +13,7 @@ export function nodeOptions(values: SettingValues, supervised: boolean): NodeOpt
     clusterFile: values.cluster,
     join: joinFrom(values),
     name: values.name as string,
+    zone: values.zone,
     data: values.data as string,
     addresses: addressesFrom(values),
     listenHost: values.listen,

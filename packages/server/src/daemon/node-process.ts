@@ -8,6 +8,7 @@ import {
   type ClusterFile,
   type ClusterFileNode,
   checkHost,
+  checkName,
   clusterIdOf,
   DEFAULT_PORTS,
   nodeOfFile,
@@ -122,7 +123,9 @@ async function run(
   const users = usersOfSettings(userSettings ?? {}, (warning) => warnings.push(warning));
   const { clusterFile } = options;
   const file = clusterFile === undefined ? undefined : readClusterFile(clusterFile);
-  const planned = file === undefined ? addressesToJoin(options) : nodeOfFile(file, options.name, clusterFile as string);
+  const joins = options.join !== undefined && file?.nodes.some(({ name }) => name === options.name) !== true;
+  const planned =
+    file === undefined || joins ? addressesToJoin(options) : nodeOfFile(file, options.name, clusterFile as string);
   const asked = { ...addressesOf(planned), ...options.addresses };
   const [addresses] = (await withFreePorts([asked], options.listenHost)) as [NodeAddresses];
   const directory = await openDataDirectory(join(options.data, options.name), file, options.name);
@@ -200,7 +203,7 @@ function bootstrapEvidence(file: ClusterFile, { clusterFile, data }: NodeOptions
   return existsSync(mark) ? `${mark} says that the cluster's membership has changed since its bootstrap` : undefined;
 }
 
-/** Returns the default addresses of a node that has no cluster file. Throws SHERD_CONFIG_INVALID. */
+/** Returns the default addresses of a node that is in no cluster file. Throws SHERD_CONFIG_INVALID. */
 function addressesToJoin({ name, addresses, join }: NodeOptions): ClusterFileNode {
   const host = addresses.host ?? (isLoopback(join?.address ?? "") ? LOOPBACK : undefined);
   if (host === undefined)
@@ -228,11 +231,12 @@ function exitCodeOf(error: unknown): number {
 }
 
 /**
- * Validates the hosts in the options by the rules of the cluster file. Throws SHERD_CONFIG_INVALID, naming the option.
+ * Validates the hosts and the zone in the options by the rules of the cluster file. Throws SHERD_CONFIG_INVALID, naming the option.
  */
 export function checkNodeOptions(options: NodeOptions): void {
   if (options.addresses.host !== undefined) checkHost(options.addresses.host, "--host", "reach");
   if (options.listenHost !== undefined) checkHost(options.listenHost, "--listen", "listen");
+  if (options.zone !== undefined) checkName(options.zone, "--zone");
   const { seeds } = options;
   if (seeds.length > SEEDS_MAX) {
     throw new SherdError(
@@ -251,8 +255,11 @@ export function checkNodeOptions(options: NodeOptions): void {
  */
 function seedsOf(file: ClusterFile | undefined, options: NodeOptions): string[] {
   const others = file?.nodes.filter((node) => node.name !== options.name) ?? [];
-  const joined = options.join === undefined ? [] : [options.join.address];
-  const all = new Set([...joined, ...options.seeds, ...others.map((node) => socketText(node.host, node.peerPort))]);
+  const peerAddressOf = ({ host, peerPort }: ClusterFileNode): string => socketText(host, peerPort);
+  const own = file?.nodes.find((node) => node.name === options.name);
+  // All nodes may be started with the same `join`, including the one that it names.
+  const joined = [options.join?.address ?? []].flat().filter((address) => address !== (own && peerAddressOf(own)));
+  const all = new Set([...joined, ...options.seeds, ...others.map(peerAddressOf)]);
   return [...all].slice(0, SEEDS_MAX);
 }
 

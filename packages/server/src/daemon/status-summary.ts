@@ -51,6 +51,7 @@ export interface NodeSummary {
   readonly id: NodeId;
   readonly name: string;
   readonly addresses: NodeAddresses;
+  readonly zone?: string | undefined;
   readonly state: "ready" | "not ready" | "unreachable";
   /** Set if the node is to host no replicas. `draining` becomes `drained` when it has none left. */
   readonly leaving: "draining" | "drained" | "removing" | "replacing" | undefined;
@@ -152,6 +153,7 @@ export function summarize(
       id: info.id,
       name: info.name,
       addresses: info.addresses,
+      zone: info.zone,
       state: reply === undefined ? "unreachable" : reply.ready ? "ready" : "not ready",
       leaving: leavingOf(map, info.id, replicas),
       replicas,
@@ -161,7 +163,8 @@ export function summarize(
     };
   });
   const ok = groups.every((group) => group.leader !== undefined);
-  const rebalancing = hasPendingMoves(map, (node) => replies.has(node));
+  // Replicas cannot move at format level 1.
+  const rebalancing = groups[0]?.level !== LEVEL_1 && hasPendingMoves(map, (node) => replies.has(node));
   return {
     ok,
     clusterId: map.clusterId,

@@ -97,7 +97,8 @@ export class MembershipController {
     // A new leader waits, because the first reports that it receives may be delayed ones. It also waits while a change
     // of the map is in flight, because an order could promote a replica that the change removes.
     if (this.#proposing || env.monotonicMs() - this.#leadsSinceMs < REPORT_MS_MAX) return;
-    this.#control(map.current);
+    // Release 0.1.0 cannot apply a change of the membership.
+    if (this.#deps.upgrade.levels.least > LEVEL_1) this.#control(map.current);
   }
 
   #trackUnreachable({ nodes }: ClusterMap): void {

@@ -17,11 +17,12 @@ export const encodeJoinReply = (verdict: JoinReply): Uint8Array => utf8Bytes(JSO
 
 export function readJoinRequest(body: Uint8Array): JoinRequest {
   const { info, plan, token } = fromJson(body) as Partial<JoinRequest>;
-  const { id, name, directory, bootCounter, addresses } = (info ?? {}) as Partial<NodeInfo>;
+  const { id, name, directory, bootCounter, addresses, zone } = (info ?? {}) as Partial<NodeInfo>;
   const ids: unknown[] = [id, directory, ...(plan === undefined ? [] : [plan?.cluster, plan?.node])];
   const sound =
     ids.every((one) => typeof one === "string" && isHexId(one)) &&
     isText(name) &&
+    (zone === undefined || isText(zone)) &&
     Number.isSafeInteger(bootCounter) &&
     typeof addresses === "object" &&
     addresses !== null &&

@@ -13,6 +13,7 @@ import { LOCAL_NODES_DEFAULT, REPLICAS_DEFAULT, SHARDS_DEFAULT } from "../local-
 export interface SettingValues {
   readonly cluster?: string;
   readonly name?: string;
+  readonly zone?: string;
   readonly join?: readonly string[];
   readonly joinToken?: string;
   readonly data?: string;
@@ -151,10 +152,17 @@ export const SETTINGS: { readonly [Name in SettingName]-?: SettingOf<NonNullable
     commands: ["node"],
     requiredBy: "node",
   },
+  zone: {
+    type: "text",
+    group: "Cluster",
+    help: "the zone or rack of this node; the replicas of each shard are spread over as many zones as possible",
+    commands: ["node"],
+    defaultText: "none",
+  },
   join: {
     type: "sockets",
     group: "Cluster",
-    help: "join a running cluster through the peer address (host:port) of any of its nodes, instead of using a cluster file",
+    help: "join a running cluster through the peer address (host:port) of any of its nodes, for a node that is in no cluster file",
     commands: ["node"],
     itemsMax: 1,
     defaultText: "none",

@@ -15,6 +15,7 @@ import {
 import { type GroupReport, type GroupStep, nextSteps } from "./controller.ts";
 import { MembershipDraft } from "./draft.ts";
 import { announceNode } from "./map.ts";
+import { placeNewShards } from "./map-edit.ts";
 import { changeMembers, placementsOf } from "./membership.ts";
 import { admitNode } from "./operators.ts";
 import type { ClusterMap, NodeInfo } from "./types.ts";
@@ -391,4 +392,53 @@ test("with any joins, removals, failures and lost steps, no group loses its quor
     ),
     { numRuns: 150 },
   );
+});
+
+/** The number of pairs of the nodes that share a zone. */
+const pairsIn = (zones: readonly (string | undefined)[]): number =>
+  zones.flatMap((zone, at) => zones.slice(0, at).filter((other) => zone !== undefined && other === zone)).length;
+
+/** The fewest such pairs among any `count` of the nodes, by trying all choices. */
+function fewestPairs(zones: readonly (string | undefined)[], count: number): number {
+  const choices = Array.from({ length: 2 ** zones.length }, (_, bits) => zones.filter((_zone, at) => (bits >> at) & 1));
+  return Math.min(...choices.filter(({ length }) => length === count).map(pairsIn));
+}
+
+test("every group is spread over the zones as evenly as possible, and so are new shards", () => {
+  const zonesOfNodes = fc.array(fc.constantFrom("a", "b", "c", undefined), { minLength: 4, maxLength: 8 });
+  fc.assert(
+    fc.property(zonesOfNodes, fc.integer({ min: 1, max: 7 }), fc.nat(50), (zones, shards, lost) => {
+      const model = new Model(zones.length, shards, 3);
+      for (const [at, zone] of zones.entries()) {
+        model.map = announceNode(model.map, { ...nodeNamed(at + 1), bootCounter: bootCounter(2), zone }, 0);
+      }
+      const expectSpread = (hosts: readonly NodeId[], among: typeof zones): void =>
+        expect(pairsIn(hosts.map((node) => model.map.nodes.get(node)?.zone))).toBe(fewestPairs(among, hosts.length));
+      const expectAllSpread = (among: typeof zones): void => {
+        let steps = 0;
+        model.settle(() => (37 * steps++) % 100 >= lost);
+        model.expectWhole(3);
+        for (const { replicas } of placementsOf(model.map))
+          expectSpread(
+            replicas.map(({ node }) => node),
+            among,
+          );
+        for (const hosts of placeNewShards(model.map, 4, () => true) as NodeId[][]) expectSpread(hosts, among);
+      };
+      expectAllSpread(zones);
+      model.operator((draft) => draft.leave(id(1), { why: "removed" }));
+      expectAllSpread(zones.slice(1));
+    }),
+    { numRuns: 60 },
+  );
+});
+
+test("the nodes of one zone share its replicas evenly", () => {
+  const model = new Model(3, 8, 3);
+  for (const [at, zone] of ["a", "b", "c"].entries()) {
+    model.map = announceNode(model.map, { ...nodeNamed(at + 1), bootCounter: bootCounter(2), zone }, 0);
+  }
+  model.operator((draft) => draft.putNode({ ...nodeNamed(4), zone: "a" }));
+  model.settle();
+  expect([1, 2, 3, 4].map((number) => loadOf(model, number))).toEqual([5, 9, 9, 4]);
 });

@@ -2,6 +2,7 @@ import { type GroupId, META_GROUP, type NodeId, type ReplicaId, type Term } from
 import { reinstateReturnedNode, replaceDeadNode } from "./auto-replace.ts";
 import { MembershipDraft } from "./draft.ts";
 import { type MembersChange, membershipOf } from "./membership.ts";
+import { bestMove, plannedNodesOf, replicaCountsOf, zonePeersOf } from "./placement.ts";
 import type { ClusterMap, ReplicaInfo } from "./types.ts";
 
 /** More replicas than this make the meta group slower and hardly safer. */
@@ -81,7 +82,7 @@ export function nextSteps(map: ClusterMap, seen: Observations): Steps {
   const draft = new MembershipDraft(map);
   if (map.membership === undefined) {
     // Leaders send reports only once the map has a membership, so create one.
-    if (seen.damaged.size > 0) draft.set({});
+    if (seen.damaged.size > 0 || hasCrowdedZone(draft)) draft.set({});
     return { map: draft.change, groups: [] };
   }
   const absences = {
@@ -109,6 +110,12 @@ export function nextSteps(map: ClusterMap, seen: Observations): Steps {
   if (settled && draft.change === undefined) replaceDeadNode(draft, absences);
   if (settled && draft.change === undefined) balance(view);
   return { map: draft.change, groups };
+}
+
+function hasCrowdedZone({ map, placements }: MembershipDraft): boolean {
+  const nodes = [...map.nodes.values()];
+  if (nodes.every(({ zone }) => zone === undefined)) return false;
+  return (bestMove(map, placements, [...map.nodes.keys()])?.zoneGain ?? 0) > 0;
 }
 
 type Step =
@@ -143,20 +150,19 @@ class ClusterView {
     return group === META_GROUP ? metaReplicaCount(nodes) : Math.min(this.draft.membership.copies, nodes);
   }
 
-  /** Number of replicas that the node will host once the planned moves are complete. */
-  load(node: NodeId): number {
-    return this.draft.placements.reduce(
-      (sum, { replicas }) => sum + replicas.filter((one) => one.node === node && one.leaves === undefined).length,
-      0,
-    );
+  /** Orders nodes as hosts of the group, the best first: by the replicas in their zone, then by their own replicas. */
+  byFitness(group: GroupId): (left: NodeId, right: NodeId) => number {
+    const { draft } = this;
+    const hosts = plannedNodesOf({ replicas: draft.replicasOf(group) }).filter((node) => this.staying.includes(node));
+    const peersOf = (node: NodeId): number => zonePeersOf(draft.map, node, hosts);
+    const loadOf = replicaCountsOf(draft.placements);
+    return (left, right) => peersOf(left) - peersOf(right) || loadOf(left) - loadOf(right);
   }
 
-  /** Returns the reachable node with the fewest replicas among those that can host a replica of the group. */
+  /** Returns the best reachable node for another replica of the group. */
   nodeFor(group: GroupId): NodeId | undefined {
     const taken = new Set(this.draft.replicasOf(group).map(({ node }) => node));
-    return this.staying
-      .filter((node) => !taken.has(node) && this.seen.isUp(node))
-      .sort((left, right) => this.load(left) - this.load(right))[0];
+    return this.staying.filter((node) => !taken.has(node) && this.seen.isUp(node)).sort(this.byFitness(group))[0];
   }
 
   /**
@@ -222,12 +228,13 @@ function stepOf(view: ClusterView, group: GroupId, report: GroupReport): Step | 
   return "waits";
 }
 
-/** Chooses the surplus replica to remove: the one on the node with the most replicas. */
+/** Chooses the surplus replica to remove: the one on the worst host. */
 function surplusOf(view: ClusterView, group: GroupId, staying: readonly ReplicaId[]): ReplicaId | undefined {
+  const compare = view.byFitness(group);
   return view.draft
     .replicasOf(group)
     .filter(({ replica }) => staying.includes(replica))
-    .sort((left, right) => view.load(right.node) - view.load(left.node))[0]?.replica;
+    .sort((left, right) => compare(right.node, left.node))[0]?.replica;
 }
 
 /** Removes a voter, provided that a majority of the remaining voters is active. A leader transfers leadership first. */
@@ -278,20 +285,13 @@ function forgetNodes({ draft }: ClusterView): void {
   }
 }
 
-/**
- * Rebalances by one step: moves a replica from the most loaded node to the least loaded one or, if replicas are
- * balanced, changes one preferred leader.
- */
+/** Rebalances by one step: moves a replica or, if the replicas are well placed, changes one preferred leader. */
 function balance(view: ClusterView): void {
   const { draft, staying, seen } = view;
   if (staying.length < 2 || !staying.every((node) => seen.isUp(node))) return;
-  const byLoad = [...staying].sort((left, right) => view.load(left) - view.load(right));
-  const [least, most] = [byLoad[0] as NodeId, byLoad.at(-1) as NodeId];
-  if (view.load(most) - view.load(least) > 1) {
-    const has = (replicas: readonly ReplicaInfo[], node: NodeId): boolean => replicas.some((one) => one.node === node);
-    const move = draft.placements.find(({ replicas }) => has(replicas, most) && !has(replicas, least));
-    if (move !== undefined) return draft.assignReplica(move.group, least);
-  }
+  const move = bestMove(draft.map, draft.placements, staying);
+  // The group then has a replica too many, and `surplusOf` chooses the one that leaves.
+  if (move !== undefined) return draft.assignReplica(move.group, move.to);
   const leads = (node: NodeId): number => draft.placements.filter(({ replicas }) => replicas[0]?.node === node).length;
   const byLeads = [...staying].sort((left, right) => leads(left) - leads(right));
   for (const fewest of byLeads) {

@@ -4,6 +4,7 @@ import { Opcode } from "../../execution/state-machine/index.ts";
 import { fromJson } from "./json.ts";
 import { areAssignments, withMovedSlots } from "./layout.ts";
 import { allShardsOf, lastGroupOf, membershipOf, placementsOf } from "./membership.ts";
+import { zonePeersOf } from "./placement.ts";
 import { areSettings, type ClusterSettings } from "./settings.ts";
 import { type ClusterMap, type OwnedSlots, type ReshardPlan, type ShardInfo, type SlotAssignment } from "./types.ts";
 
@@ -42,8 +43,9 @@ interface NewShard {
 }
 
 /**
- * Chooses the nodes for new shards: reachable nodes before others, and then those with the fewest replicas. The one
- * that is the preferred leader of the fewest groups comes first. Returns undefined if a shard would have no quorum.
+ * Chooses the nodes for new shards: reachable nodes before others, then those in other zones, and then those with the
+ * fewest replicas. The one that is the preferred leader of the fewest groups comes first. Returns undefined if a shard
+ * would have no quorum.
  */
 export function placeNewShards(
   map: ClusterMap,
@@ -62,8 +64,16 @@ export function placeNewShards(
     }));
   const shards: NodeId[][] = [];
   while (shards.length < count) {
-    loads.sort((a, b) => a.down - b.down || a.replicas - b.replicas || a.leads - b.leads);
-    const chosen = loads.slice(0, copies).sort((a, b) => a.down - b.down || a.leads - b.leads);
+    const hosts: NodeId[] = [];
+    const peersOf = ({ node }: { readonly node: NodeId }): number => zonePeersOf(map, node, hosts);
+    const chosen: typeof loads = [];
+    while (chosen.length < Math.min(copies, loads.length)) {
+      loads.sort((a, b) => a.down - b.down || peersOf(a) - peersOf(b) || a.replicas - b.replicas || a.leads - b.leads);
+      const next = loads.find(({ node }) => !hosts.includes(node)) as (typeof loads)[number];
+      chosen.push(next);
+      hosts.push(next.node);
+    }
+    chosen.sort((a, b) => a.down - b.down || a.leads - b.leads);
     if (chosen.filter(({ down }) => down === 0).length * 2 <= chosen.length) return undefined;
     for (const load of chosen) load.replicas += 1;
     (chosen[0] as (typeof loads)[number]).leads += 1;

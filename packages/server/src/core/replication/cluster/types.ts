@@ -29,6 +29,8 @@ export interface NodeInfo {
   /** Identifies the start that announced these addresses. The highest counter wins. */
   readonly bootCounter: BootCounter;
   readonly directory: DirectoryId | undefined;
+  /** Nodes of one zone may fail together. A node without a zone counts as a zone of its own. */
+  readonly zone?: string | undefined;
 }
 
 export interface ReplicaInfo {
