@@ -48,6 +48,7 @@ const env: Env = {
   checksum: (bytes, seed = 0) => crc32(bytes, seed),
   latin1,
   deflate: () => fatal(new Error("the log does not compress")),
+  setTimer: () => fatal(new Error("the log sets no timers")),
   inflate: () => fatal(new Error("the log does not compress")),
   requestIteration: () => {},
   fatal,

@@ -63,6 +63,7 @@ function environment(): Env {
     latin1: absent,
     deflate: absent,
     inflate: absent,
+    setTimer: absent,
     requestIteration: absent,
     fatal: (error) => {
       throw error;

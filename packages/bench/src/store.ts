@@ -72,6 +72,7 @@ class Loop {
     checksum: (bytes, seed = 0) => crc32(bytes, seed),
     latin1: (bytes) => Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString("latin1"),
     deflate: (bytes, done) => deflateRaw(bytes, { level: 1 }, (_, compressed) => done(compressed)),
+    setTimer: (ms, done) => void setTimeout(done, ms),
     inflate: (bytes, maxOutputLength, done) =>
       inflateRaw(bytes, { maxOutputLength }, (error, plain) => done(error === null ? plain : undefined)),
     requestIteration: () => {

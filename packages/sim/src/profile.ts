@@ -1,6 +1,7 @@
 import { type LargeRequestLimits, PAGING, type Paging } from "sherd/core/base";
 import { LARGE_REPLY_LIMITS, type LargeReplyLimits, ROW_WORK_BYTES } from "sherd/core/execution/admission";
 import { CLIENT_SESSION_LIMITS, type ClientSessionLimits } from "sherd/core/execution/state-machine";
+import type { TrafficLimits } from "sherd/core/replication/leadership";
 import { MOVE_LIMITS, type MoveLimits } from "sherd/core/replication/replica";
 import type { EngineKind } from "./engine/index.ts";
 import type { FaultPlan } from "./faults/index.ts";
@@ -43,6 +44,8 @@ export interface Profile {
   readonly startsNew: boolean;
   /** An operator moves slots. */
   readonly moves: boolean;
+  /** An operator switches read leases on and off. */
+  readonly leases: boolean;
   readonly hotKeys: number;
   readonly wideKeys: number;
   readonly longValueBytes: number;
@@ -57,6 +60,17 @@ const COMPACTING_MS = 18_000;
 
 /** The prepare of a cross-shard batch may exceed the simulator's small WAL frames, so it must travel in parts. */
 const FITS_FRAMES: LargeRequestLimits = { wholeBytesMax: 16 * KIB, partBytes: 4 * KIB, extraMs: 1_000 };
+
+/** With these limits, leaders move whenever one node happens to have most of the requests. */
+const EAGER_LEADERS: TrafficLimits = {
+  windowMs: 200,
+  attractingRequests: 3,
+  attractingShare: 0.55,
+  attractingWindows: 1,
+  keepingRequests: 2,
+  keepingShare: 0.4,
+  keepingWindows: 3,
+};
 
 /** Draws the parameters of a run. `name` is a key of `PROFILES`. */
 export function drawProfile(random: Random, name = "default"): Profile {
@@ -75,9 +89,10 @@ export function drawProfile(random: Random, name = "default"): Profile {
   const parts = random.stream("parts");
   const hasParts = parts.chance(kind.parts ?? 0);
   const calm = kind.faults.length === 0;
+  const leases = random.stream("leases").chance(kind.leases ?? 0);
   const profile: Profile = {
     network: drawNetwork(random, kind.network),
-    faults: drawFaults(random, { ...kind, faults }, compacting),
+    faults: { ...drawFaults(random, { ...kind, faults }, compacting), hasGoodClocks: leases },
     calm,
     members,
     rivals: kind.rivals === true,
@@ -97,6 +112,7 @@ export function drawProfile(random: Random, name = "default"): Profile {
     transactions,
     moves: random.stream("moves").chance(kind.moves ?? 0),
     startsNew: random.stream("starts new").chance(0.7),
+    leases,
     hotKeys: 1 + random.below(6),
     wideKeys: 50 + random.below(300),
     // All writes that the clients can have in flight together must fit into the smallest WAL frame.
@@ -111,6 +127,7 @@ export function drawProfile(random: Random, name = "default"): Profile {
       ...drawn.sizes,
       replies: drawReplyLimits(random.stream("large replies")),
       moves: drawMoveLimits(random.stream("move limits")),
+      ...(random.stream("eager leaders").chance(kind.eagerLeaders ?? 0) && { traffic: EAGER_LEADERS }),
       emptyShardMs: random.stream("empty shards").pick([300, 3_000, undefined]),
     },
   };

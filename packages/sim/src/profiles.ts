@@ -40,6 +40,10 @@ export interface ProfileKind {
   readonly transactions?: number;
   /** The share of runs in which an operator moves slots. */
   readonly moves?: number;
+  /** The share of runs in which an operator switches read leases on and off. Their clocks drift by at most 5 %. */
+  readonly leases?: number;
+  /** The share of runs in which a few requests are enough to attract a leader. */
+  readonly eagerLeaders?: number;
   /** Clients that retry a write until they know its outcome: the share of runs that have them, and their number. */
   readonly repeaters?: { readonly share: number; readonly count: number };
 }
@@ -66,6 +70,8 @@ export const PROFILES: Readonly<Record<string, ProfileKind>> = {
     moves: 0.4,
     repeaters: { share: 0.7, count: 1 },
     parts: 0.2,
+    leases: 0.25,
+    eagerLeaders: 0.3,
   },
   parts: {
     what: "writes that travel in parts, with crashes, partitions, snapshots and retries",
@@ -105,6 +111,19 @@ export const PROFILES: Readonly<Record<string, ProfileKind>> = {
     share: 0.8,
     network: "any",
     leveldb: 0.5,
+  },
+  leases: {
+    what: "read leases and leaders that follow the traffic, with drifting clocks, pauses and leaders that are cut off",
+    faults: [...CLOCK_FAULTS, "pause", "isolate", "slow link", "crash", "transfer leader"],
+    share: 0.8,
+    network: "any",
+    leveldb: 0.3,
+    everyMs: [300, 2_000],
+    targeted: { "deposed unawares": 1, "restart to lead": 0.5 },
+    moves: 0.3,
+    members: 0.2,
+    leases: 1,
+    eagerLeaders: 0.5,
   },
   crashes: {
     what: "process crashes, power failures and pauses",

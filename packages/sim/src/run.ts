@@ -13,6 +13,7 @@ import {
 import { Cluster } from "./cluster.ts";
 import type { EngineKind } from "./engine/index.ts";
 import { type FaultStep, Faults } from "./faults/index.ts";
+import { LeaseOperator } from "./lease-operator.ts";
 import { COPIES, Members } from "./members.ts";
 import type { Sabotage, SimHost } from "./node/index.ts";
 import { drawProfile, type Profile } from "./profile.ts";
@@ -136,9 +137,10 @@ class Run {
     this.#profile = drawProfile(this.#world.random.stream("profile"), options.profile);
     const { nodes, shards, sabotage, engine = this.#profile.engine } = options;
     const members = this.#profile.members && nodes === COPIES;
+    const needsNewest = this.#hasTransactions || this.#hasMoves || this.#profile.leases;
     // Runs with membership changes start at the newest format level.
     const newMarks =
-      members || options.startsNew === true || ((this.#hasTransactions || this.#hasMoves) && this.#profile.startsNew)
+      members || options.startsNew === true || (needsNewest && this.#profile.startsNew)
         ? NEW_MARKS
         : RollingUpgrade.marksOf(this.#world.random);
     const spares = members ? SPARES : 0;
@@ -253,6 +255,8 @@ class Run {
     this.#upgrade?.start();
     this.#members?.start();
     this.#resharding?.start();
+    const leases = this.#profile.leases ? new LeaseOperator(world, this.#hosts) : undefined;
+    leases?.start();
     if (early !== undefined) {
       world.run(EARLY_MS_MAX, () => early.handovers >= EARLY_HANDOVERS);
       startClients();
@@ -260,6 +264,7 @@ class Run {
     world.run(FAULTS_MS_MAX, () => this.#hasDoneEnough);
     this.#upgrade?.end();
     this.#members?.end();
+    leases?.end();
     this.#faults.stop();
     const settledMs = world.nowMs + SETTLE_MS;
     const operationsMax = this.#recorder.operations + this.#options.steps * SETTLE_STEPS;

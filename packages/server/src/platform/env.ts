@@ -33,9 +33,16 @@ export function platformEnv(options: HostEnvOptions): Env {
       inflateRaw(bytes, { maxOutputLength: bytesMax }, (error, plain) => done(error === null ? plain : undefined));
     },
     requestIteration: options.requestIteration,
+    setTimer: (ms, done) => callAt(performance.now() + ms, done),
     fatal: options.fatal,
     log: options.log,
   };
+}
+
+/** Node's timers count whole milliseconds and may fire up to one early, so the clock has the last word. */
+function callAt(dueMs: number, done: () => void): void {
+  const check = (): void => (performance.now() >= dueMs ? done() : callAt(dueMs, done));
+  setTimeout(check, Math.max(1, dueMs - performance.now())).unref();
 }
 
 /** Maximum number of socket polls by which an iteration is deferred to collect more input. */

@@ -32,6 +32,7 @@ import {
   refusedAfterPropose,
   someAppendedEarly,
 } from "./raft-bugs.ts";
+import { readBugs } from "./read-bugs.ts";
 import { retryBugs } from "./retry-bugs.ts";
 import { keysInMemory, scriptsByLocalClock, scriptsNotReplicated } from "./script-bugs.ts";
 import {
@@ -489,6 +490,7 @@ export const bugs: readonly Bug[] = [
   },
   ...blockingReadBugs,
   ...crossShardBugs,
+  ...readBugs,
   ...moveBugs,
   ...memberBugs,
   ...modelBugs,

@@ -13,12 +13,14 @@ import type { ShardLimits, SlotReport, StateMachine } from "sherd/core/execution
 import type { Node } from "sherd/core/node";
 import { type ConfState, type Entry, type GroupStart, type Ready, Role } from "sherd/core/raft";
 import type { ClusterMap } from "sherd/core/replication/cluster";
+import { decodeMessage, MessageTag } from "sherd/core/replication/messages";
 import type { Log } from "sherd/core/storage/wal";
 import { type NodeWatcher, PLACES, type Place, REFERRED, type RowChange } from "../node/index.ts";
 import { Violation, type World } from "../world/index.ts";
 import { ConfigurationHistory, NodeConfigurations } from "./configurations.ts";
 import { Durability } from "./durability.ts";
 import { Handovers } from "./handovers.ts";
+import { LeaderConduct } from "./leaders.ts";
 import { SlotOwnership } from "./ownership.ts";
 import { ReadRounds } from "./read-rounds.ts";
 import { RebuiltState } from "./rebuilt-state.ts";
@@ -45,7 +47,7 @@ export class Agreement {
   readonly ownership: SlotOwnership = new SlotOwnership();
   readonly configurations: ConfigurationHistory = new ConfigurationHistory();
   readonly sessions: SessionTable;
-  readonly rounds: ReadRounds = new ReadRounds();
+  readonly rounds: ReadRounds = new ReadRounds(() => this.#world.nowMs);
 
   constructor(
     world: World,
@@ -114,6 +116,7 @@ class Watcher implements NodeWatcher {
   readonly #requestIds: RequestIds;
   readonly #configurations: NodeConfigurations;
   readonly #rebuilt: RebuiltState;
+  readonly #conduct: LeaderConduct;
   #boots = 1;
   /** The cluster map that was checked last. */
   #map: ClusterMap | undefined;
@@ -142,6 +145,7 @@ class Watcher implements NodeWatcher {
     this.#requestIds = new RequestIds(name);
     this.#configurations = new NodeConfigurations(name, agreement.configurations, world.coverage);
     this.#rebuilt = new RebuiltState(world.coverage);
+    this.#conduct = new LeaderConduct(name);
     this.#world = world;
     this.#agreement = agreement;
   }
@@ -149,6 +153,7 @@ class Watcher implements NodeWatcher {
   onOpen(start: GroupStart): void {
     this.#configurations.opened(start.group, start.applied, start.confState);
     this.#rebuilt.opened(start.group, start.applied);
+    this.#conduct.roleChanged(start.group, start.hardState.term, false, this.#world.nowMs);
   }
 
   onConfChange(group: GroupId, entry: Entry): void {
@@ -162,6 +167,7 @@ class Watcher implements NodeWatcher {
   onRole(group: GroupId, role: Role, leader: ReplicaId, term: Term): void {
     this.#world.trace.event(`${this.#name} group ${group}: role ${role}, leader ${leader}, term ${term}`);
     this.#rebuilt.roleChanged(group, role === Role.leader);
+    this.#conduct.roleChanged(group, term, role === Role.leader, this.#world.nowMs);
     if (role !== Role.leader) return;
     this.#world.coverage.count("leader elected");
     this.#agreement.leads(group, term, `${this.#name} boot ${this.#boots}`);
@@ -202,13 +208,17 @@ class Watcher implements NodeWatcher {
 
   onRead(slot: Slot, what: string): () => void {
     const came = this.#agreement.rounds.came();
-    return () =>
-      this.#agreement.rounds.answered(this.#agreement.handovers.ownersOf(slot), came, `${what} at ${this.#name}`);
+    return () => this.#agreement.rounds.answered(this.#agreement.handovers.ownersOf(slot), came, what, this.#name);
   }
 
   onSent(message: Uint8Array, request: bigint | undefined): void {
     this.#durability.sent(message);
     if (request !== undefined) this.#requestIds.given("request", request, this.#boots);
+    const sent = message[0] === MessageTag.forward ? decodeMessage(message) : undefined;
+    if (sent?.tag !== MessageTag.forward || sent.forward.confirmation === undefined) return;
+    this.#conduct.forwarded(sent.forward);
+    this.#world.coverage.count("forwarded read states a term");
+    this.#agreement.rounds.statedTerm(sent.forward.group, this.#name);
   }
 
   onEffect(
@@ -235,6 +245,8 @@ class Watcher implements NodeWatcher {
       this.#configurations.check(replica.group, replica.stateMachine.applied, replica.corruption !== undefined);
       this.#rebuilt.sentSnapshots(replica.group, replica.transfers.counts.sent);
       this.#checkSlots(replica.group, replica.stateMachine);
+      this.#conduct.check(replica, this.#world.nowMs);
+      if (replica.stateMachine.allowsLeases === true) this.#agreement.rounds.allowsLeases(replica.group);
     }
     if (map !== this.#map) this.#agreement.ownership.check(this.#name, map);
     this.#map = map;
@@ -254,6 +266,7 @@ class Watcher implements NodeWatcher {
     this.#applying = undefined;
     this.#last.clear();
     this.#jumping.clear();
+    this.#conduct.processEnded();
     this.#boots += 1;
   }
 

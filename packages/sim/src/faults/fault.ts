@@ -25,6 +25,8 @@ export interface FaultPlan extends FaultSeries {
   readonly longAwayProbability: number;
   /** Whether a majority of disks may be corrupted. Only safety is checked then, not availability. */
   readonly beyondBudget: boolean;
+  /** Clocks drift no more than read leases assume. */
+  readonly hasGoodClocks?: boolean;
 }
 
 /** The inputs for drawing a fault. */

@@ -64,6 +64,25 @@ export const targetedFaults: Readonly<Record<string, Fault>> = {
     },
   }),
 
+  /** The node transfers its leaderships and then hears nothing, so it goes on leading beside its successors. */
+  "deposed unawares": fault<{ node: string; forMs: number }>({
+    draw: (random, { nodes }) => ({ node: random.pick(nodes), forMs: random.between(60, 400) }),
+    inject({ host, hosts, network, after }, { node: name, forMs }) {
+      const { process, node, info } = host(name);
+      if (node === undefined) return false;
+      process?.run(() => {
+        node.components.leadership.transferAll();
+        node.requestIteration();
+      });
+      const others = hosts.map((other) => other.info.id).filter((other) => other !== info.id);
+      for (const other of others) network.block(other, info.id);
+      after(forMs, () => {
+        for (const other of others) network.unblock(other, info.id);
+      });
+      return true;
+    },
+  }),
+
   /**
    * A follower crashes just after it has learned of a new learner, and stays down until it needs a snapshot. Then it
    * replays its log so slowly that the membership entry is still queued when the snapshot arrives.

@@ -215,6 +215,7 @@ export class Boot {
         admissionLimits: sizes.admission,
         largeRequests: sizes.largeRequests,
         moveLimits: sizes.moves,
+        trafficLimits: sizes.traffic,
         emptyShardMs: sizes.emptyShardMs,
         // Commands are short here, so a node counts as busy much sooner.
         busyLimits: { noticeMs: 10, clockCheckBytes: 8_192 },

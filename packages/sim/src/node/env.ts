@@ -86,6 +86,10 @@ export class SimEnv implements Env {
     });
   }
 
+  setTimer(ms: number, done: () => void): void {
+    this.#world.after(ms / this.#clocks.steadyRate, () => this.#process.run(done));
+  }
+
   fatal(error: Error): never {
     return this.#process.fatal(error);
   }

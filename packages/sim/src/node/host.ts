@@ -6,6 +6,7 @@ import type { ClientSessionLimits, CommandLimits, SessionLimits } from "sherd/co
 import type { Node } from "sherd/core/node";
 import type { RaftCoreOptions } from "sherd/core/raft";
 import type { ClusterMap, LevelMarks, NodeInfo } from "sherd/core/replication/cluster";
+import type { TrafficLimits } from "sherd/core/replication/leadership";
 import type { MoveLimits } from "sherd/core/replication/replica";
 import type { ServerInfo } from "sherd/core/service/admin";
 import { Connections } from "sherd/core/service/connection";
@@ -37,6 +38,7 @@ export interface Sizes {
   readonly admission?: AdmissionLimits;
   readonly largeRequests?: LargeRequestLimits;
   readonly moves?: MoveLimits;
+  readonly traffic?: TrafficLimits;
   readonly emptyShardMs?: number | undefined;
   readonly command?: CommandLimits;
   readonly paging?: Paging;

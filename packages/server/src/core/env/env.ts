@@ -18,6 +18,8 @@ export interface Env {
   inflate(bytes: Uint8Array, bytesMax: number, done: (plain: Uint8Array | undefined) => void): void;
   /** Schedules one iteration of the node's event loop. Further calls before it runs have no effect. */
   requestIteration(): void;
+  /** Calls `done` once, when at least `ms` have passed on the monotonic clock. It is for delays shorter than two ticks. */
+  setTimer(ms: number, done: () => void): void;
   /** Ends the process, or the simulated node. Does not return. */
   fatal(error: SherdError | Error): never;
   log(level: "debug" | "info" | "warn" | "error", message: string, fields?: Readonly<Record<string, unknown>>): void;

@@ -104,11 +104,13 @@ export class EventLoop {
     if (more) env.requestIteration();
     log.flush();
     links.flush();
+    const executingSinceMs = env.monotonicMs();
     scheduler.applyAndServe();
     this.#deps.slotFollower.followReplicas();
     this.#deps.coordinatorSetup.check();
     this.#deps.reconciler.checkMap();
     admission.runIteration();
+    hints.load.add(env.monotonicMs() - executingSinceMs);
     store.runIteration();
     // Hints carry the map's version, so other nodes fetch a new map now instead of after the next periodic hints.
     if (host.takeNewMapFlag()) hints.send();
@@ -131,7 +133,7 @@ export class EventLoop {
     // Clock skew is checked on every tick, because log time follows the leader's clock and can never go back.
     if (hints.clock.changed(env)) hints.send();
     if (hints.clock.reportedSkewed) leadership.transferAll();
-    leadership.tick(count);
+    leadership.tick(count, nowMs);
     log.setDiskNearlyFull(hints.eligibility.diskFull);
     log.tick();
     store.tick();

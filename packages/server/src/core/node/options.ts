@@ -6,7 +6,7 @@ import type { ScriptEngine } from "../execution/scripting/index.ts";
 import type { ShardLimits } from "../execution/state-machine/index.ts";
 import type { RaftCore } from "../raft/index.ts";
 import type { ClusterMap, DirectoryLevels, NodeInfo } from "../replication/cluster/index.ts";
-import type { BusyLimits } from "../replication/leadership/index.ts";
+import type { BusyLimits, TrafficLimits } from "../replication/leadership/index.ts";
 import type { MoveLimits } from "../replication/replica/index.ts";
 import type { Store } from "../storage/store/index.ts";
 import type { Log } from "../storage/wal/index.ts";
@@ -37,6 +37,7 @@ export interface NodeOptions {
   readonly emptyShardMs?: number | undefined;
   readonly moveLimits?: MoveLimits | undefined;
   readonly busyLimits?: BusyLimits | undefined;
+  readonly trafficLimits?: TrafficLimits | undefined;
   /** The memory that a cross-shard batch may use for the rows that it reads, while this node is the coordinator. */
   readonly batchBytesMax?: number | undefined;
 }

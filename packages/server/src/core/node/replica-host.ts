@@ -19,7 +19,13 @@ import {
   VoteOnlyStateMachine,
 } from "../execution/state-machine/index.ts";
 import type { GroupStart, RaftCore, RaftEvents } from "../raft/index.ts";
-import { type ClusterMap, MetaStateMachine, nodeOf } from "../replication/cluster/index.ts";
+import {
+  type ClusterMap,
+  clusterSettingsOf,
+  coordinatorOf,
+  MetaStateMachine,
+  nodeOf,
+} from "../replication/cluster/index.ts";
 import type { BusyNodes, LeaderHints } from "../replication/leadership/index.ts";
 import { encodeTransferMessage } from "../replication/messages/index.ts";
 import { type HostingNode, Replica, type Rerouted, SlotLoad } from "../replication/replica/index.ts";
@@ -131,6 +137,12 @@ export class ReplicaHost implements HostingNode {
 
   nextNumber(): number {
     return this.#deps.numbers.next();
+  }
+
+  /** The coordinator's group serves no reads, so leases would only delay its failovers. */
+  wantsLeases(group: GroupId): boolean {
+    const map = this.#deps.map.current;
+    return clusterSettingsOf(map).readLeases && group !== coordinatorOf(map);
   }
 
   wake(replica: Replica): void {

@@ -10,7 +10,7 @@ import { AdmissionControl, ReplyMemory } from "../execution/admission/index.ts";
 import type { CommandSpec } from "../execution/commands/index.ts";
 import { COMMAND_LIMITS } from "../execution/state-machine/index.ts";
 import { Coordinator } from "../replication/coordinator/index.ts";
-import { BusyNodes, LeaderHints, Leadership } from "../replication/leadership/index.ts";
+import { BusyNodes, LeaderHints, Leadership, Traffic } from "../replication/leadership/index.ts";
 import type { Replica } from "../replication/replica/index.ts";
 import { Requests } from "../replication/routing/index.ts";
 import { Upgrade } from "../replication/upgrade/index.ts";
@@ -89,6 +89,7 @@ function sharedState(options: NodeOptions) {
     warnings,
     admission,
     numbers,
+    traffic: new Traffic(options.trafficLimits),
     busy: new BusyNodes({ env, links, raft, map, replicas }, options.busyLimits),
     largeRequests: options.largeRequests ?? LARGE_REQUEST_LIMITS,
   };

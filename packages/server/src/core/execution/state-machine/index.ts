@@ -57,6 +57,7 @@ export {
 export { InternalRequest, type JobServices, type LeaderJob } from "./feature.ts";
 export { DecisionFeature, type Decisions } from "./features/decisions.ts";
 export { ParticipantFeature } from "./features/participant.ts";
+export { encodeLeases } from "./features/read-leases.ts";
 export { SlotMoveFeature } from "./features/slot-moves.ts";
 export {
   ANNOUNCE,
@@ -79,6 +80,7 @@ export {
   RELEASE_REPLY,
   SEAL,
   SESSION_OPEN,
+  SET_LEASES,
   SWAP,
   TAKE_REPLY,
   TIME,

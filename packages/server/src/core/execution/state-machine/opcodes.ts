@@ -61,6 +61,8 @@ export const ShardOpcode = {
   importRowsGrowing: 0xff37,
   /** Makes an empty shard refuse imports so that it can be removed, or lets it accept them again. */
   seal: 0xff39,
+  /** Allows or forbids read leases. */
+  leases: 0xff50,
 } as const;
 
 export type ShardOperation = keyof typeof ShardOpcode;

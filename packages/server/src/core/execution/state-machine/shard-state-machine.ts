@@ -27,6 +27,7 @@ import { expiryFeature } from "./features/expiry.ts";
 import { formatLevelFeature } from "./features/format-level.ts";
 import { pageGcFeature } from "./features/page-gc.ts";
 import { ParticipantFeature } from "./features/participant.ts";
+import { ReadLeaseFeature } from "./features/read-leases.ts";
 import { SessionFeature } from "./features/sessions.ts";
 import { SlotMoveFeature } from "./features/slot-moves.ts";
 import { StagingFeature } from "./features/staging.ts";
@@ -58,6 +59,7 @@ interface Features {
   readonly decisions: DecisionFeature;
   readonly moves: SlotMoveFeature;
   readonly staging: StagingFeature;
+  readonly leases: ReadLeaseFeature;
   readonly operationOf: (opcode: number) => OperationHandler | undefined;
 }
 
@@ -74,6 +76,7 @@ function featuresOf(state: CommandState, limits: ShardLimits): Features {
   const { texts } = state;
   const sessions = new SessionFeature(state, state.level, limits);
   const staging = new StagingFeature(state);
+  const leases = new ReadLeaseFeature(state);
   const moves = new SlotMoveFeature(state, sessions);
   const participant = new ParticipantFeature(state, sessions, moves);
   const decisions = new DecisionFeature(state, sessions);
@@ -86,12 +89,13 @@ function featuresOf(state: CommandState, limits: ShardLimits): Features {
     expiryFeature(state),
     pageGcFeature(state),
     staging,
+    leases,
     moves,
     participant,
     decisions,
     scripts,
   ] as const;
-  return { all, sessions, moves, decisions, staging, operationOf: byOpcode(mergedOperations(all)) };
+  return { all, sessions, moves, decisions, staging, leases, operationOf: byOpcode(mergedOperations(all)) };
 }
 
 /**
@@ -182,6 +186,10 @@ export class ShardStateMachine implements StateMachine {
 
   get heldBatch(): HeldBatch | undefined {
     return this.#state.participant.held;
+  }
+
+  get allowsLeases(): boolean {
+    return this.#features.leases.areAllowed;
   }
 
   get slotSource(): SlotSource {

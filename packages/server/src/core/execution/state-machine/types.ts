@@ -132,6 +132,8 @@ export interface StateMachine {
   /** The commit records. Only the coordinator's group stores them. */
   readonly decisions?: Decisions;
   readonly slotSource?: SlotSource;
+  /** The group's leaders may hold read leases. Only shards have this. */
+  readonly allowsLeases?: boolean;
   /** The state has more than its system rows: keys, or pages that wait for garbage collection. */
   readonly hasRows: boolean;
   /**

@@ -80,10 +80,11 @@ describe.each([
 });
 
 test("an edit of settings keeps the other settings", () => {
-  expect(clusterSettingsOf(plan)).toEqual({ atomicMultiKeyCommands: false, orderedPipelines: false });
+  const others = { leadersFollowTraffic: false, readLeases: false };
+  expect(clusterSettingsOf(plan)).toEqual({ atomicMultiKeyCommands: false, orderedPipelines: false, ...others });
   const first = editMap(plan, { expected: 0, settings: { orderedPipelines: true } }, 3);
   const second = editMap(first, { expected: 3, settings: { atomicMultiKeyCommands: true } }, 4);
-  expect(clusterSettingsOf(second)).toEqual({ atomicMultiKeyCommands: true, orderedPipelines: true });
+  expect(clusterSettingsOf(second)).toEqual({ atomicMultiKeyCommands: true, orderedPipelines: true, ...others });
 });
 
 test("an edit that could not be applied is not decoded", () => {

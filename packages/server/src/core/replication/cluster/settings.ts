@@ -4,16 +4,28 @@ export interface ClusterSettings {
   readonly atomicMultiKeyCommands: boolean;
   /** A pipelined command begins only when its connection has nothing in flight at another shard. */
   readonly orderedPipelines: boolean;
+  /** A shard's leadership moves to the node that receives most of its requests from clients that are not redirected. */
+  readonly leadersFollowTraffic: boolean;
+  /** Leaders serve reads under a lease, without a ReadIndex round. This relies on the rates of the nodes' clocks. */
+  readonly readLeases: boolean;
 }
 
 /**
  * The value of each setting that the map does not contain. A default must keep the behaviour of the releases that did
  * not have the setting, because upgraded clusters get it.
  */
-const DEFAULTS: ClusterSettings = { atomicMultiKeyCommands: false, orderedPipelines: false };
+const DEFAULTS: ClusterSettings = {
+  atomicMultiKeyCommands: false,
+  orderedPipelines: false,
+  leadersFollowTraffic: false,
+  readLeases: false,
+};
 
 /** The settings in which a new cluster differs from an upgraded one. */
-export const NEW_CLUSTER_SETTINGS: Partial<ClusterSettings> = { atomicMultiKeyCommands: true };
+export const NEW_CLUSTER_SETTINGS: Partial<ClusterSettings> = {
+  atomicMultiKeyCommands: true,
+  leadersFollowTraffic: true,
+};
 
 const completed = new WeakMap<Partial<ClusterSettings>, ClusterSettings>();
 

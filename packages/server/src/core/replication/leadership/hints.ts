@@ -18,6 +18,7 @@ import type { Replica } from "../replica/index.ts";
 import type { Upgrade } from "../upgrade/index.ts";
 import { CatchUp } from "./catch-up.ts";
 import { ClockSkewMonitor } from "./clock-skew.ts";
+import { ExecutionLoad } from "./execution-load.ts";
 import { LeaderEligibility } from "./leader-eligibility.ts";
 import { Quiescence } from "./quiescence.ts";
 
@@ -65,7 +66,7 @@ export interface LeaderHintsDependencies {
  * - each group's leader, for nodes that do not host the group
  * - the match index of the group's slowest member, so that followers also keep the entries that it lacks
  * - the leader's last log index, and its group's format level
- * - the node's map version, clock and format levels, and whether it is eligible to lead
+ * - the node's map version, clock and format levels, and whether it is eligible to lead and has the capacity
  *
  * Any hint may be lost or delayed, so correctness never depends on one.
  */
@@ -76,9 +77,11 @@ export class LeaderHints {
   readonly #leaders: Map<GroupId, LeaderHint> = new Map();
   readonly #levels: Map<GroupId, Level> = new Map();
   readonly #draining: Set<NodeId> = new Set();
+  readonly #overloaded: Set<NodeId> = new Set();
   readonly #abstains: Map<NodeId, readonly GroupId[]> = new Map();
   readonly clock: ClockSkewMonitor = new ClockSkewMonitor();
   readonly eligibility: LeaderEligibility = new LeaderEligibility(this.clock);
+  readonly load: ExecutionLoad = new ExecutionLoad();
   readonly catchUp: CatchUp = new CatchUp();
   readonly quiescence: Quiescence = new Quiescence();
   readonly #upSinceMs: Map<NodeId, number> = new Map();
@@ -129,6 +132,11 @@ export class LeaderHints {
     return this.#draining.has(node);
   }
 
+  /** True if the node should not attract leaders with its clients' traffic. */
+  isOverloaded(node: NodeId): boolean {
+    return node === this.#at.self ? this.load.isOverloaded : this.#overloaded.has(node);
+  }
+
   /** True if the node's replica of the group only votes, and so cannot take over leadership. */
   abstains(node: NodeId, group: GroupId): boolean {
     if (node === this.#at.self) return this.#at.replicas.get(group)?.serves === false;
@@ -142,6 +150,7 @@ export class LeaderHints {
   linkDown(node: NodeId): void {
     this.#upSinceMs.delete(node);
     this.#draining.delete(node);
+    this.#overloaded.delete(node);
     this.#abstains.delete(node);
     this.clock.forget(node);
     this.quiescence.forget(node);
@@ -159,6 +168,7 @@ export class LeaderHints {
       this.#hosts = hostsOf(map.current);
     }
     this.eligibility.tick(nowMs);
+    this.load.tick(nowMs);
     this.quiescence.tick(this.#hosts, self, upgrade.levels.inForce > LEVEL_1, nowMs);
   }
 
@@ -181,7 +191,8 @@ export class LeaderHints {
     const draining = this.eligibility.isIneligible;
     const { levels, hashSeeds } = this.#at.upgrade;
     const wallMs = env.wallMs();
-    const message = encodeHints({ mapVersion: map.version, draining, groups, wallMs, abstains, levels, hashSeeds });
+    const state = { mapVersion: map.version, draining, isOverloaded: this.load.isOverloaded, wallMs };
+    const message = encodeHints({ ...state, groups, abstains, levels, hashSeeds });
     for (const node of map.nodes.keys()) {
       // Each link gets its own copy of the message.
       if (node !== self && links.isUp(node)) links.send(node, message.slice());
@@ -200,6 +211,8 @@ export class LeaderHints {
   receive(from: NodeId, hints: Hints): void {
     if (hints.draining) this.#draining.add(from);
     else this.#draining.delete(from);
+    if (hints.isOverloaded === true) this.#overloaded.add(from);
+    else this.#overloaded.delete(from);
     if (hints.wallMs !== undefined) this.clock.heard(from, hints.wallMs, this.#at.env.wallMs());
     if (hints.abstains === undefined) this.#abstains.delete(from);
     else this.#abstains.set(from, hints.abstains);

@@ -13,3 +13,4 @@ export type { CatchUp } from "./catch-up.ts";
 export type { ClockSkewMonitor } from "./clock-skew.ts";
 export { databasesOf, type LeaderHint, LeaderHints } from "./hints.ts";
 export { Leadership } from "./leadership.ts";
+export { Traffic, type TrafficLimits } from "./traffic.ts";

@@ -6,6 +6,7 @@ import type { Replica } from "../replica/index.ts";
 import { ClockSkewMonitor } from "./clock-skew.ts";
 import { LeaderEligibility } from "./leader-eligibility.ts";
 import { Leadership } from "./leadership.ts";
+import { Traffic } from "./traffic.ts";
 
 const G: GroupId = groupId(1);
 const nodes: readonly NodeId[] = [1, 2, 3].map((number) => nodeId(number.toString(16).padStart(40, "0")));
@@ -40,8 +41,10 @@ function preferred(leaves?: true, place = 0): World {
       isUp: (node) => node === nodes[place] || up.has(node),
       isSteady: () => true,
       isIneligible: () => false,
+      isOverloaded: () => false,
       abstains: () => false,
     },
+    traffic: new Traffic(),
   });
   return { replica, up, eligibility, campaigns, leadership };
 }
@@ -97,7 +100,7 @@ test("when a leader exits and no other node is eligible, they campaign one after
     leadership.nodeGone(nodes[2] as NodeId);
     for (let ticks = 0; ; ticks += 1) {
       if (campaigns.length > 0) return ticks;
-      leadership.tick(1);
+      leadership.tick(1, 0);
     }
   };
   expect(new Set([ticksOf(0), ticksOf(1)])).toEqual(new Set([2, 3]));

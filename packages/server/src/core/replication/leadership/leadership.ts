@@ -1,8 +1,9 @@
 import { type GroupId, mark, type NodeId, type ReplicaId, TICK_MS } from "../../base/index.ts";
 import { type PeerProgress, type RaftCore, Role } from "../../raft/index.ts";
-import { type CurrentMap, membersOf, preferredLeader, type ReplicaInfo } from "../cluster/index.ts";
+import { type CurrentMap, clusterSettingsOf, membersOf, preferredLeader, type ReplicaInfo } from "../cluster/index.ts";
 import type { Replica } from "../replica/index.ts";
 import type { LeaderHints } from "./hints.ts";
+import type { Traffic } from "./traffic.ts";
 
 /** When a leader's process has exited, each follower waits for its rank times this delay before it campaigns. */
 const FAILOVER_RANK_DELAY_MS = 50;
@@ -16,7 +17,8 @@ export interface LeadershipDependencies {
   readonly map: CurrentMap;
   readonly replicas: ReadonlyMap<GroupId, Replica>;
   /** What other nodes report about their eligibility to lead. */
-  readonly hints: Pick<LeaderHints, "isUp" | "isSteady" | "isIneligible" | "abstains" | "eligibility">;
+  readonly hints: Pick<LeaderHints, "isUp" | "isSteady" | "isIneligible" | "isOverloaded" | "abstains" | "eligibility">;
+  readonly traffic: Traffic;
 }
 
 /** Ticks between two campaigns to replace a leader whose process has exited. */
@@ -31,7 +33,8 @@ interface Failover {
 
 /**
  * Leader placement on top of Raft: fails over immediately when a leader's process has certainly exited, moves
- * leadership to the replicas that the map prefers, and transfers leadership before a shutdown or when the disk is slow.
+ * leadership to the node that has a shard's traffic or else to the replica that the map prefers, and transfers
+ * leadership before a shutdown or when the disk is slow.
  *
  * Campaigning against a live leader only disrupts it. So fast failover is used only if the leader's address refuses
  * connections. All other failures are left to Raft's election timeout.
@@ -106,14 +109,17 @@ export class Leadership {
   }
 
   /** `count` is the running number of the tick. */
-  tick(count: number): void {
+  tick(count: number, nowMs: number): void {
     for (const replica of this.#deps.replicas.values()) {
       this.#tickFailover(replica);
       // The Raft core would step down after an election timeout. A transfer avoids that period without a leader.
       if (replica.role === Role.leader && !replica.serves) this.#handOver(replica);
     }
+    if (this.#deps.traffic.tick(nowMs, this.#leads)) this.#followTraffic();
     if (count % LEADER_BALANCE_TICKS === 0) this.#balance();
   }
+
+  readonly #leads = (group: GroupId): boolean => this.#deps.replicas.get(group)?.leads === true;
 
   #tickFailover(replica: Replica): void {
     const failover = this.#failovers.get(replica.group);
@@ -130,19 +136,58 @@ export class Leadership {
     this.#deps.raft.campaign(replica.group);
   }
 
-  /** Transfers each local leadership to the group's preferred replica, if that replica is up and caught up. */
-  #balance(): void {
-    for (const replica of this.#deps.replicas.values()) {
-      if (!replica.leads) continue;
-      const preferred = preferredLeader(this.#deps.map.current, replica.group);
-      if (preferred === undefined || preferred.node === this.#deps.self || !this.#deps.hints.isSteady(preferred.node))
-        continue;
-      if (this.#deps.hints.abstains(preferred.node, replica.group)) continue;
-      const progress = this.#deps.raft.progress(replica.group).find((peer) => peer.peer === preferred.replica);
-      if (progress?.recentActive !== true || progress.matched < replica.applied) continue;
-      mark("leadership: given to the preferred replica");
-      this.#deps.raft.transferLeader(replica.group, preferred.replica);
+  /** Returns the group's member on that node, if the node may lead the group because of its clients' traffic. */
+  #mayAttract(node: NodeId, group: GroupId): ReplicaInfo | undefined {
+    const { map, hints } = this.#deps;
+    if (!clusterSettingsOf(map.current).leadersFollowTraffic || hints.isOverloaded(node)) return undefined;
+    if (map.current.membership?.leaving.some((gone) => gone.node === node) === true) return undefined;
+    return membersOf(map.current, group).find((member) => member.node === node && member.leaves === undefined);
+  }
+
+  /** Whether this node goes on leading the group for the sake of its own clients. */
+  #keeps({ group }: Replica): boolean {
+    const { self, traffic, hints } = this.#deps;
+    return traffic.keepsLeader(group) && !hints.eligibility.isIneligible && this.#mayAttract(self, group) !== undefined;
+  }
+
+  /** The member on the other node that has most of the group's traffic, if it may lead. */
+  #memberWithTraffic({ group }: Replica): ReplicaInfo | undefined {
+    const source = this.#deps.traffic.sourceOf(group);
+    return source === undefined || !this.#deps.hints.isSteady(source) ? undefined : this.#mayAttract(source, group);
+  }
+
+  #followTraffic(): void {
+    const { replicas, map, raft, traffic } = this.#deps;
+    // A change of leader would make a move of slots, a snapshot transfer or a large write start again.
+    if (map.current.reshard !== undefined) return;
+    for (const replica of replicas.values()) {
+      if (!replica.leads || replica.transfers.running || replica.requests.isStaging || this.#keeps(replica)) continue;
+      const member = this.#memberWithTraffic(replica);
+      if (member === undefined || !this.#canTakeOver(member, replica)) continue;
+      mark("leadership: given to the node with the traffic");
+      traffic.forget(replica.group);
+      raft.transferLeader(replica.group, member.replica);
     }
+  }
+
+  /** Transfers each local leadership that traffic does not place to the group's preferred replica. */
+  #balance(): void {
+    const { self, replicas, map, raft } = this.#deps;
+    for (const replica of replicas.values()) {
+      if (!replica.leads || this.#keeps(replica) || this.#memberWithTraffic(replica) !== undefined) continue;
+      const preferred = preferredLeader(map.current, replica.group);
+      if (preferred === undefined || preferred.node === self || !this.#canTakeOver(preferred, replica)) continue;
+      mark("leadership: given to the preferred replica");
+      raft.transferLeader(replica.group, preferred.replica);
+    }
+  }
+
+  /** Whether the member is up, eligible and caught up with the leader. */
+  #canTakeOver(member: ReplicaInfo, leader: Replica): boolean {
+    const { hints, raft } = this.#deps;
+    if (!hints.isSteady(member.node) || hints.abstains(member.node, leader.group)) return false;
+    const progress = raft.progress(leader.group).find((peer) => peer.peer === member.replica);
+    return progress?.recentActive === true && progress.matched >= leader.applied;
   }
 
   /**

@@ -1,6 +1,7 @@
 /** messages: the encoding of messages between nodes (docs/formats/messages.md). `transport/` transports them. */
 
 export { type BusyNotice, encodeBusyNotice } from "./busy-notice.ts";
+export * from "./forward.ts";
 export { encodeMessagePart, type MessagePart } from "./message-part.ts";
 export * from "./messages.ts";
 export * from "./reply-transfer.ts";

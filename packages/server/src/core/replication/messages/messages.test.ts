@@ -26,7 +26,7 @@ import {
   type ForwardReply,
   type Hints,
   type Published,
-} from "./messages.ts";
+} from "./index.ts";
 import { MessageTag } from "./tags.ts";
 
 /** Decodes a message as a link would, and then reuses the buffer. */
@@ -186,4 +186,12 @@ test("a forwarded write carries its chain after the fields that older versions r
     const rest = encodeForward(chained).subarray(encodeForward(plain).length);
     expect([...rest]).toEqual([traced ? 3 : 2, 0xff, 0xff, 0xff, 0x3f]);
   }
+});
+
+test("a forwarded read carries its sender's term after the fields that older versions read", () => {
+  const plain: Forward = { id: 1, group: groupId(2), opcode: 3, slot: slot(4), origin: undefined, args: [] };
+  const confirmed = { ...plain, confirmation: { replica: replicaId(5), term: term(6) } };
+  expect(received(encodeForward(confirmed), decodeForward)).toEqual(confirmed);
+  const rest = encodeForward(confirmed).subarray(encodeForward(plain).length);
+  expect(Buffer.from(rest).toString("hex")).toBe("0405000000000000000600000000000000");
 });

@@ -118,6 +118,10 @@ export class Applier {
       }
       const entry = this.#queue.next();
       if (entry === undefined) return false;
+      if (this.#replica.lease.delaysApplying) {
+        mark("replica: new leader waits for a lease to end");
+        return false;
+      }
       // Entries can be a lot of work, so heartbeats and the node's other replicas run between time slices.
       if (this.#apply(entry) && (this.#queue.length === 0 || !this.#isTimeSliceOver())) continue;
       if (this.#queue.next() === undefined) return false;

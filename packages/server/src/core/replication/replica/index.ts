@@ -6,19 +6,22 @@
  * - A write is acknowledged only after its entry has been applied here, and so after a quorum has it on disk.
  * - A request is rerouted only if it certainly has had no effect and will have none. An unknown outcome is reported as
  *   INDETERMINATE and is never retried.
- * - A read is served at an applied index that was confirmed by a ReadIndex round which began after the read arrived.
+ * - A read is served at or after the commit index of a moment after its arrival, at which no later leader can have
+ *   replied to anyone. A ReadIndex round proves that, or the read's sender (`confirmsLeader`), or a `ReadLease`.
  * - The writes of one connection keep their order: nothing is proposed while a batch of an older term is in doubt.
  * - An expensive read waits for admission after its ReadIndex round, so the wait can only make its state newer.
  * - Entries are applied in order, command by command. A command runs when its rows are in memory.
  * - Once the Raft core has accepted a snapshot, no entry that the snapshot includes is applied.
  * - The leader limits the memory and the work of applying an entry when it builds the entry.
  *
- * This folder does not find leaders (`leadership/` and `routing/` do). It does not keep time or write the WAL: the node
+ * This folder does not find leaders (`leadership/` and `routing/` do). It does not tick or write the WAL: the node
  * does that for all of its replicas.
  */
 export { MOVE_LIMITS, type MoveLimits } from "./move-limits.ts";
+export { ReadLease } from "./read-lease.ts";
 export { positionWithoutRows, type RecoveryPlan, recoverGroup } from "./recover.ts";
 export { type HostingNode, Replica } from "./replica.ts";
+export { ReplicaRequests } from "./replica-requests.ts";
 export { SlotExport } from "./slot-export.ts";
 export { SlotLoad } from "./slot-load.ts";
-export type { Request, Rerouted, TransferHolder } from "./types.ts";
+export type { Request, Rerouted, TermConfirmation, TransferHolder } from "./types.ts";

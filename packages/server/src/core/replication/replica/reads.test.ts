@@ -37,3 +37,21 @@ test("a second ReadIndex round starts only with as many reads as the one in flig
   expect(begin()).toBe(4);
   expect(queue.takeServable(index(5))).toHaveLength(15);
 });
+
+test("reads that need no round leave the queue behind earlier ones, once their index is applied", () => {
+  const { add, begin, queue } = newQueue();
+  const addConfirmed = (at: number): void =>
+    queue.addConfirmed({ request: {} as Request, args: [], arrivedMs: 0 }, index(at), { monotonicMs: () => 0 });
+  add(1);
+  addConfirmed(5);
+  expect(begin()).toBe(1);
+  addConfirmed(5);
+  addConfirmed(6);
+  expect(queue.takeServable(index(9))).toBeUndefined();
+  queue.confirm(1, index(5));
+  expect(queue.takeServable(index(5))).toHaveLength(3);
+  add(2);
+  queue.confirmWaiting(index(7), 0);
+  expect(queue.takeServable(index(6))).toHaveLength(1);
+  expect(queue.takeServable(index(7))).toHaveLength(2);
+});

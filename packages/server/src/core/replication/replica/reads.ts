@@ -1,13 +1,15 @@
 import type { Index } from "../../base/index.ts";
+import type { Env } from "../../env/index.ts";
 import type { Request, Rerouted } from "./types.ts";
 
 /** The ReadIndex rounds that one group may have in flight. */
 const READ_ROUNDS_MAX = 2;
 
 interface Round {
-  readonly context: number;
+  /** Undefined if the reads needed no messages, because the leadership was confirmed in another way. */
+  readonly context: number | undefined;
   readonly arrivedMs: number;
-  readonly reads: readonly Rerouted[];
+  readonly reads: Rerouted[];
   /** The read index. It is known once a quorum has confirmed the leader after the round began. */
   index: Index | undefined;
 }
@@ -16,6 +18,8 @@ interface Round {
  * Batches reads into ReadIndex rounds (Raft thesis, section 6.4). All reads that wait at the start of an event-loop
  * iteration share one round. A second round starts beside the first only if it has at least as many reads. Otherwise,
  * under load, a few late reads would cost as many messages as a full batch.
+ *
+ * Reads leave the queue in the order of their arrival, including those that need no round.
  */
 export class ReadQueue {
   #waiting: Rerouted[] = [];
@@ -25,7 +29,7 @@ export class ReadQueue {
     if (this.#waiting.length === 0) return false;
     const inFlight = this.#unconfirmed();
     if (inFlight === 0) return true;
-    const last = this.#rounds.at(-1) as Round;
+    const last = this.#rounds.findLast(({ context }) => context !== undefined) as Round;
     return inFlight < READ_ROUNDS_MAX && this.#waiting.length >= last.reads.length;
   }
 
@@ -36,12 +40,30 @@ export class ReadQueue {
     return open;
   }
 
+  /** Some reads are in no round yet. */
+  get hasWaiting(): boolean {
+    return this.#waiting.length > 0;
+  }
+
   get idle(): boolean {
     return this.#waiting.length === 0 && this.#rounds.length === 0;
   }
 
   add(request: Request, args: readonly Uint8Array[], arrivedMs: number): void {
     this.#waiting.push({ request, args, arrivedMs });
+  }
+
+  /** Adds a read that may be served once `index` is applied. If earlier reads still need a round, it joins them. */
+  addConfirmed(read: Rerouted, index: Index, clock: Pick<Env, "monotonicMs">): void {
+    const last = this.#rounds.at(-1);
+    if (this.#waiting.length > 0) this.#waiting.push(read);
+    else if (last?.context === undefined && last?.index === index) last.reads.push(read);
+    else this.#rounds.push({ context: undefined, arrivedMs: clock.monotonicMs(), reads: [read], index });
+  }
+
+  /** Lets all waiting reads be served once `index` is applied. */
+  confirmWaiting(index: Index, nowMs: number): void {
+    this.#rounds.push({ context: undefined, arrivedMs: nowMs, reads: this.takeWaiting(), index });
   }
 
   /** Starts a round for all waiting reads if one may start, and returns its context. */
@@ -64,7 +86,7 @@ export class ReadQueue {
       const round = this.#rounds[0] as Round;
       if (round.index === undefined || round.index > applied) break;
       this.#rounds.shift();
-      if (taken === undefined) taken = round.reads as Rerouted[];
+      if (taken === undefined) taken = round.reads;
       else for (const read of round.reads) taken.push(read);
     }
     return taken;

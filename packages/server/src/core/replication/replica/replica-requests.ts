@@ -1,8 +1,10 @@
 import { type Index, LEVEL_1, META_GROUP, mark, REQUEST_MS_MAX, type Term } from "../../base/index.ts";
 import type { Reply } from "../../execution/commands/index.ts";
 import { DropReason } from "../../raft/index.ts";
+import { confirmsLeader } from "./confirmation.ts";
 import type { LengthNow } from "./lengths-in-flight.ts";
 import { Proposals } from "./proposals.ts";
+import type { ReadLease } from "./read-lease.ts";
 import { ReadServer } from "./read-server.ts";
 import { ReadQueue } from "./reads.ts";
 import type { NodeServices, ReplicaView, Request, Rerouted } from "./types.ts";
@@ -18,7 +20,7 @@ const READ_TIMEOUT: Reply = { type: "error", kind: "CLUSTERDOWN", text: "The rea
 
 /**
  * The requests in flight at one replica. Writes are collected into a batch, which is proposed as one Raft log entry.
- * Reads that wait at the same time share one ReadIndex round.
+ * Reads that wait at the same time share one ReadIndex round, unless their sender or a lease replaces it.
  */
 export class ReplicaRequests {
   readonly proposals: Proposals;
@@ -27,10 +29,12 @@ export class ReplicaRequests {
   /** Reads that wait for their ReadIndex round, or for the state to reach its index. */
   readonly #reads: ReadQueue = new ReadQueue();
   readonly #serving: ReadServer;
+  readonly #lease: ReadLease;
   /** The Raft core is full or is transferring leadership, so nothing is proposed before the next tick. */
   #holdUntilTick = false;
 
-  constructor(node: NodeServices, replica: ReplicaView) {
+  constructor(node: NodeServices, replica: ReplicaView, lease: ReadLease) {
+    this.#lease = lease;
     this.#node = node;
     this.#replica = replica;
     this.#serving = new ReadServer(node, replica, this);
@@ -81,7 +85,10 @@ export class ReplicaRequests {
 
   submitRead(request: Request, args: readonly Uint8Array[], arrivedMs: number): void {
     this.#node.slotLoad.countRequest(request, args);
-    this.#reads.add(request, args, arrivedMs);
+    const { confirmation } = request;
+    if (confirmation !== undefined && confirmsLeader(confirmation, this.#replica)) {
+      this.#reads.addConfirmed({ request, args, arrivedMs }, this.#replica.committed, this.#node.env);
+    } else this.#reads.add(request, args, arrivedMs);
     this.#replica.wake();
   }
 
@@ -98,11 +105,23 @@ export class ReplicaRequests {
     const node = this.#node;
     if (this.#mayPropose()) this.#propose();
     else if (node.store.full) mark("store: memtable full");
-    for (;;) {
-      const context = this.#reads.begin(() => node.nextNumber(), node.env.monotonicMs());
-      if (context === undefined) break;
-      node.raft.readIndex(this.#replica.group, context);
+    if (this.#reads.hasWaiting) this.#confirmReads();
+  }
+
+  #confirmReads(): void {
+    const node = this.#node;
+    const lease = this.#lease.check();
+    const nowMs = node.env.monotonicMs();
+    let context: number | undefined;
+    if (lease === "none") context = this.#reads.begin(() => node.nextNumber(), nowMs);
+    else this.#reads.confirmWaiting(this.#replica.committed, nowMs);
+    if (lease === "renew") {
+      mark("replica: read lease renewed");
+      context = node.nextNumber();
     }
+    if (context === undefined) return;
+    this.#lease.onRoundBegun(context);
+    node.raft.readIndex(this.#replica.group, context);
   }
 
   /** Whether `submitToRaft` has something to submit now. */
@@ -133,12 +152,14 @@ export class ReplicaRequests {
   }
 
   onReadReady(context: number, index: Index): void {
+    this.#lease.onRoundConfirmed(context);
     this.#reads.confirm(context, index);
     this.#replica.wake();
   }
 
   onReadDropped(context: number): void {
     mark("replica: read round dropped");
+    this.#lease.onRoundDropped(context);
     this.#node.reroute(this.#replica.group, [...this.#reads.drop(context)]);
   }
 

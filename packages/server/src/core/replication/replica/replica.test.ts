@@ -91,7 +91,7 @@ class World {
       applied: () => {},
     };
     const dependencies = {
-      env: { monotonicMs: () => this.nowMs, wallMs: () => this.nowMs },
+      env: { monotonicMs: () => this.nowMs, wallMs: () => this.nowMs, setTimer: () => {} },
       raft: raft as unknown as RaftCore,
       log: { pin: () => {}, release: () => {} },
       store: { full: false, appliedFor: () => undefined },

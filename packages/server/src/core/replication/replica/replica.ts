@@ -12,6 +12,7 @@ import {
 import type { AppliedState, StateMachine } from "../../execution/state-machine/index.ts";
 import { type ConfState, type DropReason, type Entry, type Ready, Role } from "../../raft/index.ts";
 import type { Keyspace } from "../../storage/store/index.ts";
+import { ReadLease } from "./read-lease.ts";
 import { ReplicaRequests } from "./replica-requests.ts";
 import { ReplicaState, type StateEvents } from "./replica-state.ts";
 import { SnapshotTransfers } from "./snapshots.ts";
@@ -36,9 +37,12 @@ export class Replica implements ReplicaView, StateEvents {
   readonly id: ReplicaId;
   readonly requests: ReplicaRequests;
   readonly transfers: SnapshotTransfers;
+  readonly lease: ReadLease;
   role: Role = Role.follower;
   leader: ReplicaId = NO_REPLICA;
   term: Term = toTerm(0);
+  /** See `ReplicaView.committed`. It is 0 until the index has changed in this process. */
+  committed: Index = toIndex(0);
   /** How often a leader other than the previous one has become known. */
   leaderChanges = 0;
   /** A term has begun whose leader is not known yet. Some replica is campaigning, perhaps for a leadership transfer. */
@@ -66,7 +70,8 @@ export class Replica implements ReplicaView, StateEvents {
     this.#node = node;
     this.group = keyspace.group;
     this.id = keyspace.replica;
-    this.requests = new ReplicaRequests(node, this);
+    this.lease = new ReadLease(node, this);
+    this.requests = new ReplicaRequests(node, this, this.lease);
     this.transfers = new SnapshotTransfers(node, this);
     this.#state = new ReplicaState(node, this, this.requests, keyspace);
     this.#state.attach();
@@ -175,6 +180,7 @@ export class Replica implements ReplicaView, StateEvents {
     if (this.corruption !== undefined && this.#node.log.exceedsRetention(this.group)) return this.stopVoting();
     this.transfers.tick();
     this.#state.tickJobs(nowMs);
+    this.lease.tick(this.requests);
     this.requests.tick(nowMs, graceMs);
     // Wake up in case the memtable was full. The flush that made room wakes only the replicas whose rows it wrote.
     if (!this.requests.isIdle || this.#state.applier.length > 0) this.wake();
@@ -207,6 +213,7 @@ export class Replica implements ReplicaView, StateEvents {
     // A leader steps down on a new term even if it leads that term too, because the costs of its batches were estimated
     // in the old term.
     const lost = this.role === Role.leader && (role !== Role.leader || term !== this.term);
+    if (role === Role.leader && (this.role !== Role.leader || lost)) this.lease.onElected();
     this.electing = leader === NO_REPLICA && (this.electing || term > this.term);
     if (leader !== NO_REPLICA && leader !== this.#lastLeader) {
       if (this.#lastLeader !== NO_REPLICA) this.leaderChanges += 1;
@@ -222,6 +229,7 @@ export class Replica implements ReplicaView, StateEvents {
 
   #stepDown(): void {
     this.steppedDownMs = this.#node.env.monotonicMs();
+    this.lease.onStepDown();
     const requests = this.requests.takeOnStepDown();
     this.transfers.stopSending();
     this.#state.stopJobs();
@@ -230,6 +238,7 @@ export class Replica implements ReplicaView, StateEvents {
 
   onReady(ready: Ready): void {
     const { applier } = this.#state;
+    if (ready.hardState !== undefined) this.committed = ready.hardState.commit;
     if (ready.snapshot !== undefined) applier.supersede();
     for (const entry of ready.entries) applier.prefetch(entry);
   }

@@ -18,6 +18,12 @@ import type { Log } from "../../storage/wal/index.ts";
 import type { MoveLimits } from "./move-limits.ts";
 import type { SlotLoad } from "./slot-load.ts";
 
+/** The statement that a replica was in this term at some moment after a read had arrived. */
+export interface TermConfirmation {
+  readonly replica: ReplicaId;
+  readonly term: Term;
+}
+
 /** One command of a client while the node handles it. */
 export interface Request {
   readonly spec: CommandSpec;
@@ -43,6 +49,8 @@ export interface Request {
   readonly chain?: number | undefined;
   /** Identifies the message in which another node has forwarded the request. A node may repeat a message. */
   readonly forwardId?: string | undefined;
+  /** Set for a forwarded read whose sender has a replica. It may replace a ReadIndex round (see `confirmsLeader`). */
+  readonly confirmation?: TermConfirmation | undefined;
   /** A MONITOR on the client's node wants the commands that its scripts call: see `withScriptCalls`. */
   readonly traced?: boolean;
   /** Called exactly once, possibly inside the call that submits the request. */
@@ -89,6 +97,8 @@ export interface NodeServices {
   readonly moveLimits?: MoveLimits | undefined;
   /** Expired keys are deleted in the background, even if no command accesses them. */
   readonly activeExpiry: boolean;
+  /** Whether the cluster's settings ask for read leases in this group. */
+  wantsLeases(group: GroupId): boolean;
   /**
    * Returns a number that is unique for the life of the node, as the id of a proposal or the context of a ReadIndex
    * round.
@@ -123,7 +133,11 @@ export interface TransferHolder {
 /** The view of a replica that its components have. */
 export interface ReplicaView {
   readonly group: GroupId;
+  readonly id: ReplicaId;
   readonly term: Term;
+  /** The highest index that is known to be committed. No other replica has learned a higher one from this one. */
+  readonly committed: Index;
+  readonly lease: { readonly delaysApplying: boolean };
   readonly leads: boolean;
   readonly serves: boolean;
   readonly stopped: SherdError | undefined;

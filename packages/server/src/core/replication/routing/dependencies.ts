@@ -2,7 +2,7 @@ import type { GroupId, LargeRequestLimits, Level, NodeId, Slot } from "../../bas
 import type { Env, PeerLinks } from "../../env/index.ts";
 import type { ReplyMemory } from "../../execution/admission/index.ts";
 import type { CurrentMap } from "../cluster/index.ts";
-import type { LeaderHints } from "../leadership/index.ts";
+import type { LeaderHints, Traffic } from "../leadership/index.ts";
 import { type Replica, type Request } from "../replica/index.ts";
 
 /** What routing needs of its node. */
@@ -15,6 +15,7 @@ export interface RoutingDependencies {
   readonly map: CurrentMap & { shardOf(slot: Slot): GroupId | undefined };
   readonly replicas: ReadonlyMap<GroupId, Replica>;
   readonly hints: Pick<LeaderHints, "reachableLeader" | "eligibility">;
+  readonly traffic: Pick<Traffic, "countLocal" | "countForwarded">;
   readonly upgrade: {
     /** Why the level will not come into force without the operator. Returns undefined if it will. */
     obstacleTo(level: Level): string | undefined;

@@ -44,7 +44,7 @@ import {
   EDIT_MAP,
 } from "../cluster/index.ts";
 import type { Forward, ForwardReply } from "../messages/index.ts";
-import type { Request } from "../replica/index.ts";
+import type { Request, TermConfirmation } from "../replica/index.ts";
 
 const WRONG_SLOT: ErrorReply = err(
   "the shard's leader finds the keys in another slot or shard; the nodes run incompatible versions",
@@ -123,6 +123,7 @@ export class ForwardedRequest implements Request {
   readonly stale = false;
   readonly origin?: CommandOrigin;
   readonly chain: number | undefined;
+  readonly confirmation: TermConfirmation | undefined;
   readonly group: GroupId;
   /**
    * The error with which a leader rejects the command, if any. A node that does not lead returns the command instead.
@@ -145,6 +146,7 @@ export class ForwardedRequest implements Request {
     // The meta group has no sessions.
     if (forward.origin !== undefined && forward.group !== META_GROUP) this.origin = forward.origin;
     this.chain = forward.chain;
+    this.confirmation = forward.confirmation;
     this.group = forward.group;
     this.#id = forward.id;
     this.#client = forward.client;

@@ -85,6 +85,7 @@ beforeEach(() => {
     upgrade: { obstacleTo: () => undefined, levelOf: () => 3 },
     map: { current: map as ClusterMap, shardOf: () => GROUP } as ForwardDependencies["map"],
     largeRequests: LARGE,
+    replicas: new Map(),
     busy: { meter: { add: () => {} } },
     numbers: { next: () => ++number },
     hints: { reachableLeader: () => leader, eligibility: new LeaderEligibility(new ClockSkewMonitor()) },

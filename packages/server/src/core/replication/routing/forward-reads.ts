@@ -1,16 +1,16 @@
-import { type GroupId, isLargeRequest, LEVEL_1, type NodeId, REQUEST_MS_MAX } from "../../base/index.ts";
+import { type GroupId, isLargeRequest, LEVEL_1, LEVEL_3, type NodeId, REQUEST_MS_MAX } from "../../base/index.ts";
 import { errorReply, INDETERMINATE, type Reply } from "../../execution/commands/index.ts";
 import { isClientCommand, originAt } from "../../execution/state-machine/index.ts";
 import { coordinatorOf } from "../cluster/index.ts";
 import type { Forward, ForwardReply } from "../messages/index.ts";
-import type { Request, Rerouted } from "../replica/index.ts";
+import type { Request, Rerouted, TermConfirmation } from "../replica/index.ts";
 import type { RoutingDependencies } from "./dependencies.ts";
 import { COORDINATOR_QUEUE_MS, FORWARD_OVERTAKEN_MS, FORWARD_RETRY_MS } from "./limits.ts";
 import type { Offer, ReplyReceiver } from "./reply-receiver.ts";
 
 export type ForwardDependencies = Pick<
   RoutingDependencies,
-  "env" | "map" | "numbers" | "hints" | "upgrade" | "largeRequests" | "busy"
+  "env" | "map" | "numbers" | "hints" | "upgrade" | "largeRequests" | "busy" | "replicas"
 >;
 /** Sends a command to a node, which may be this one. */
 export type Deliver = (to: NodeId, forward: Forward) => void;
@@ -115,7 +115,16 @@ export class ForwardReads {
       args,
       traced,
       chain: read.request.chain,
+      confirmation: this.#confirmationOf(read),
     });
+  }
+
+  /** States the local replica's present term. A read that is sent in parts would gain nothing from that. */
+  #confirmationOf({ group, request, extraMs }: Read): TermConfirmation | undefined {
+    const replica = this.#dependencies.replicas.get(group);
+    if (replica?.serves !== true || replica.stateMachine.level < LEVEL_3) return undefined;
+    if (extraMs > 0 || request.spec.flags.includes("write")) return undefined;
+    return { replica: replica.id, term: replica.term };
   }
 
   /** Returns false if the reply is not for a read in flight. */

@@ -20,6 +20,7 @@ test("below level 3, a reply whose statuses exceed a frame is replaced by an err
       [group, { leads: true, stateMachine: { level: LEVEL_2 }, requests: { accepts: true, submitRead } }],
     ]),
     hints: { eligibility: {} },
+    traffic: { countForwarded: () => {} },
     largeRequests: LARGE_REQUEST_LIMITS,
     admission: { replies: new ReplyMemory() },
     coordinator: { handles: () => false },

@@ -11,6 +11,7 @@ import {
   REQUEST_MS_MAX,
 } from "../../base/index.ts";
 import { type CommandSpec, err, type Reply, replyBytes, replyMemoryBytes } from "../../execution/commands/index.ts";
+import { isClientCommand } from "../../execution/state-machine/index.ts";
 import { encodeForward, type Forward, type ForwardReply } from "../messages/index.ts";
 import type { Request, Rerouted } from "../replica/index.ts";
 import { ArrivalClock } from "./arrival-clock.ts";
@@ -136,6 +137,8 @@ export class Requests {
 
   route(group: GroupId, request: Request, args: readonly Uint8Array[]): void {
     if (request.traced === true) this.#trace();
+    if (!request.stale && isClientCommand(request.spec.opcode))
+      this.#dependencies.traffic.countLocal(group, request.redirect);
     this.#router.route(group, request, args);
   }
 
@@ -158,8 +161,9 @@ export class Requests {
   onForward(from: NodeId, forward: Forward): void {
     if (forward.traced === true) this.#trace();
     const request = this.#in.receive(from, forward);
-    if (from === this.#dependencies.self) this.#router.routeOwn(forward.group, request, forward.args);
-    else this.#router.route(forward.group, request, forward.args);
+    if (from === this.#dependencies.self) return this.#router.routeOwn(forward.group, request, forward.args);
+    if (isClientCommand(forward.opcode)) this.#dependencies.traffic.countForwarded(forward.group, from);
+    this.#router.route(forward.group, request, forward.args);
   }
 
   onReply(from: NodeId, reply: ForwardReply): void {

@@ -49,6 +49,7 @@ export function testEnv(random32: () => number, log: (line: string) => void): En
     latin1: absent,
     deflate: absent,
     inflate: absent,
+    setTimer: absent,
     requestIteration: () => {},
     fatal: absent,
     log: (_level, message) => log(message),

@@ -20,6 +20,8 @@ const yesOrNo = (name: string): Syntax<boolean> => ({
 const SYNTAX: { readonly [Field in keyof ClusterSettings]: Syntax<ClusterSettings[Field]> } = {
   atomicMultiKeyCommands: yesOrNo("atomic-multi-key-commands"),
   orderedPipelines: yesOrNo("ordered-pipelines"),
+  leadersFollowTraffic: yesOrNo("leaders-follow-traffic"),
+  readLeases: yesOrNo("read-leases"),
 };
 
 const FIELDS = Object.keys(SYNTAX) as (keyof ClusterSettings)[];

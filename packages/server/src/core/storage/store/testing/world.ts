@@ -62,6 +62,9 @@ export class World {
         const compressed = new Uint8Array(deflateRawSync(bytes));
         this.schedule(() => done(compressed));
       },
+      setTimer: () => {
+        throw new Error("the store sets no timers");
+      },
       inflate: (bytes, bytesMax, done) => {
         const plain = inflateOrUndefined(bytes, bytesMax);
         this.schedule(() => done(plain));

@@ -87,6 +87,9 @@ export class World {
       deflate: () => {
         throw new Error("the log does not compress");
       },
+      setTimer: () => {
+        throw new Error("the log sets no timers");
+      },
       inflate: () => {
         throw new Error("the log does not compress");
       },

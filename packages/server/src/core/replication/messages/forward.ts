@@ -1,0 +1,208 @@
+import {
+  ByteReader,
+  ByteWriter,
+  type GroupId,
+  groupId,
+  type ReplicaId,
+  replicaId,
+  type Slot,
+  smallCopy,
+  type Term,
+  term as toTerm,
+  UNSHARED_MESSAGE_BYTES_MIN,
+  utf8,
+  utf8Bytes,
+} from "../../base/index.ts";
+import { type Reply, replyBytes, ScriptCalls, withScriptCalls } from "../../execution/commands/index.ts";
+import {
+  type CommandOrigin,
+  decodeCommandArgs,
+  decodeDatabase,
+  decodeReply,
+  decodeSequence,
+  encodeCommandArgs,
+  encodeDatabase,
+  encodeReply,
+  encodeSequence,
+  NO_CHAIN,
+  NO_SESSION,
+  slotField,
+} from "../../execution/state-machine/index.ts";
+import { MessageTag } from "./tags.ts";
+
+/** A command that is forwarded to the leader's node. */
+export interface Forward {
+  /** Identifies this attempt. The reply carries the same id. */
+  readonly id: number;
+  readonly group: GroupId;
+  readonly opcode: number;
+  readonly slot: Slot;
+  readonly origin: CommandOrigin | undefined;
+  /** For a read: the sender's number for the client. */
+  readonly client?: number | undefined;
+  readonly args: readonly Uint8Array[];
+  /** Requests that the reply include the commands that scripts call, for MONITOR. */
+  readonly traced?: boolean | undefined;
+  /** See `Request.chain`. */
+  readonly chain?: number | undefined;
+  /** See `Request.confirmation`. */
+  readonly confirmation?: { readonly replica: ReplicaId; readonly term: Term } | undefined;
+}
+
+/**
+ * The reply to a forwarded command. If `reply` is undefined, the command was not executed and the attempt had no
+ * effect.
+ */
+export interface ForwardReply {
+  readonly id: number;
+  readonly reply: Reply | undefined;
+  /** True if the read may have been executed after commands that were sent later. */
+  readonly late?: boolean;
+  /** Set instead of `reply`: the approximate size of a read's reply that the leader cannot buffer for the link now. */
+  readonly tooLargeBytes?: number;
+  /**
+   * The memory that a large reply takes. Between nodes it is set instead of `reply`, and offers the reply for fetching
+   * (see `ReplyReceiver`).
+   */
+  readonly largeBytes?: number;
+  /** Set for a traced command. After decoding, the calls are attached to the reply instead. */
+  readonly scriptCalls?: ScriptCalls;
+}
+
+const NO_CLIENT = 0;
+/** Client numbers wrap around on the wire. Two clients whose numbers collide merely share their time slices. */
+const CLIENTS_MAX = 2 ** 32;
+
+/** The tag, id and kind, plus the bytes that an encoded reply may need beyond `replyBytes`. */
+const REPLY_OVERHEAD_BYTES = 32;
+
+/** The kinds of replies to forwarded commands. The values are part of the wire format: never reuse one. */
+const ForwardReplyKind = { givenBack: 0, reply: 1, lateReply: 2, tooLarge: 3, offer: 4, lateOffer: 5 } as const;
+
+/**
+ * Commands and replies up to this size share one writer, because allocating a writer would cost more than the command.
+ */
+const SHORT_BYTES_MAX = 8 * 1024;
+const short = new ByteWriter(SHORT_BYTES_MAX);
+
+/** Returns a writer for a message of about this size. Pass the writer to `written` to get the message. */
+function writerFor(bytes: number): ByteWriter {
+  if (bytes > SHORT_BYTES_MAX) return new ByteWriter(bytes);
+  short.reset();
+  return short;
+}
+
+const written = (out: ByteWriter): Uint8Array => (out === short ? smallCopy(out.view()) : out.view());
+
+/** The bits of the optional flags byte at the end of a forwarded command. */
+const FORWARD_TRACED = 1;
+const FORWARD_CHAINED = 2;
+const FORWARD_CONFIRMED = 4;
+
+/** The size of all fields except the arguments. */
+const FORWARD_OVERHEAD_BYTES = 72;
+
+export function encodeForward(forward: Forward): Uint8Array {
+  const out = writerFor(forward.args.reduce((bytes, { length }) => bytes + 4 + length, FORWARD_OVERHEAD_BYTES));
+  out.u8(MessageTag.forward);
+  out.u64(forward.id);
+  out.u32(forward.group);
+  out.u16(forward.opcode);
+  out.u16(slotField(forward.slot));
+  const origin = forward.origin;
+  out.u64(origin === undefined ? NO_SESSION : origin.session);
+  if (origin === undefined) out.u32(forward.client === undefined ? NO_CLIENT : forward.client % CLIENTS_MAX);
+  else encodeSequence(out, origin);
+  encodeCommandArgs(out, forward.args);
+  encodeDatabase(out, forward.slot);
+  // Older versions do not read this far.
+  const { chain = NO_CHAIN, confirmation } = forward;
+  let flags = forward.traced === true ? FORWARD_TRACED : 0;
+  if (chain !== NO_CHAIN) flags |= FORWARD_CHAINED;
+  if (confirmation !== undefined) flags |= FORWARD_CONFIRMED;
+  if (flags !== 0) out.u8(flags);
+  if (chain !== NO_CHAIN) out.u32(chain);
+  if (confirmation !== undefined) {
+    out.u64(confirmation.replica);
+    out.u64(confirmation.term);
+  }
+  return written(out);
+}
+
+const copyOf = (bytes: Uint8Array): Uint8Array =>
+  bytes.length > UNSHARED_MESSAGE_BYTES_MIN ? bytes : smallCopy(bytes);
+const copiesOf = (input: ByteReader): Uint8Array[] =>
+  input.bytes.length > UNSHARED_MESSAGE_BYTES_MIN ? decodeCommandArgs(input) : decodeCommandArgs(input).map(smallCopy);
+
+/** The decoded arguments stay valid after the frame's buffer is reused. */
+export function decodeForward(input: ByteReader): Forward {
+  const id = input.u64();
+  const group = groupId(input.u32());
+  const opcode = input.u16();
+  const field = input.u16();
+  const session = input.u64();
+  const origin = session === NO_SESSION ? undefined : { session, sequence: 0, ackedBelow: 0, isFromClient: false };
+  if (origin !== undefined) decodeSequence(input, origin);
+  const given = origin === undefined ? input.u32() : NO_CLIENT;
+  const client = given === NO_CLIENT ? undefined : given;
+  const args = copiesOf(input);
+  const slot = decodeDatabase(input, field);
+  const flags = input.remaining > 0 ? input.u8() : 0;
+  const traced = (flags & FORWARD_TRACED) === 0 ? undefined : true;
+  const chain = (flags & FORWARD_CHAINED) === 0 ? undefined : input.u32();
+  const confirmation =
+    (flags & FORWARD_CONFIRMED) === 0 ? undefined : { replica: replicaId(input.u64()), term: toTerm(input.u64()) };
+  return { id, group, opcode, slot, origin, client, args, traced, chain, confirmation };
+}
+
+export function encodeForwardReply(message: ForwardReply): Uint8Array {
+  const { reply, tooLargeBytes, largeBytes, scriptCalls } = message;
+  const out = writerFor(REPLY_OVERHEAD_BYTES + (reply === undefined ? 0 : replyBytes(reply)));
+  out.u8(MessageTag.forwardReply);
+  out.u64(message.id);
+  if (tooLargeBytes !== undefined) {
+    out.u8(ForwardReplyKind.tooLarge);
+    out.u32(tooLargeBytes);
+  } else if (largeBytes !== undefined) {
+    out.u8(message.late === true ? ForwardReplyKind.lateOffer : ForwardReplyKind.offer);
+    out.u64(largeBytes);
+  } else if (reply === undefined) out.u8(ForwardReplyKind.givenBack);
+  else {
+    out.u8(message.late === true ? ForwardReplyKind.lateReply : ForwardReplyKind.reply);
+    encodeReply(out, reply);
+  }
+  if (scriptCalls !== undefined) encodeScriptCalls(out, scriptCalls);
+  return written(out);
+}
+
+/**
+ * The decoded reply stays valid after the frame's buffer is reused, because it may have to wait for earlier replies on
+ * its connection.
+ */
+export function decodeForwardReply(input: ByteReader): ForwardReply {
+  const id = input.u64();
+  const kind = input.u8();
+  if (kind === ForwardReplyKind.givenBack) return { id, reply: undefined };
+  if (kind === ForwardReplyKind.tooLarge) return { id, reply: undefined, tooLargeBytes: input.u32() };
+  if (kind === ForwardReplyKind.offer || kind === ForwardReplyKind.lateOffer) {
+    const offer = { id, reply: undefined, late: kind === ForwardReplyKind.lateOffer, largeBytes: input.u64() };
+    return input.remaining === 0 ? offer : { ...offer, scriptCalls: decodeScriptCalls(input) };
+  }
+  if (kind > ForwardReplyKind.lateOffer) throw new RangeError(`answer of kind ${kind}`);
+  const rest = new ByteReader(copyOf(input.take(input.remaining)));
+  const reply = withScriptCalls(decodeReply(rest), rest.remaining === 0 ? undefined : decodeScriptCalls(rest));
+  return { id, reply, late: kind === ForwardReplyKind.lateReply };
+}
+
+function encodeScriptCalls(out: ByteWriter, { lines, omitted }: ScriptCalls): void {
+  out.u32(omitted);
+  out.u32(lines.length);
+  for (const line of lines) out.block(utf8Bytes(line));
+}
+
+function decodeScriptCalls(input: ByteReader): ScriptCalls {
+  const calls = new ScriptCalls();
+  calls.omitted = input.u32();
+  for (let left = input.u32(); left > 0; left -= 1) calls.add(utf8(input.block()));
+  return calls;
+}

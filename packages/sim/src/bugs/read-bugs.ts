@@ -1,0 +1,49 @@
+import { ReadLease, ReplicaRequests } from "sherd/core/replication/replica";
+import type { Sabotage } from "../node/index.ts";
+import type { Bug } from "./bug.ts";
+import { patched } from "./cross-shard-bugs.ts";
+
+export const leaseFromReply: Sabotage = patched(ReadLease, (original) => ({
+  onRoundConfirmed(context) {
+    original.onRoundDropped.call(this, context);
+    original.onRoundBegun.call(this, context);
+    original.onRoundConfirmed.call(this, context);
+  },
+}));
+
+export const successorDoesNotWait: Sabotage = patched(ReadLease, () => ({ onElected() {} }));
+
+const forwardedReadAtOnce: Sabotage = patched(ReplicaRequests, (original) => ({
+  submitRead(request, args, arrivedMs) {
+    const serve = request.confirmation === undefined ? original.submitRead : original.readStale;
+    serve.call(this, request, args, arrivedMs);
+  },
+}));
+
+/** Bugs in the reads that need no ReadIndex round. */
+export const readBugs: readonly Bug[] = [
+  {
+    name: "lease-from-reply",
+    what: "a read lease is counted from the reply to a round, not from when the round was sent",
+    make: () => leaseFromReply,
+    profile: "leases",
+    startsNew: true,
+    foundBySeed: 1n,
+  },
+  {
+    name: "successor-does-not-wait",
+    what: "a new leader applies entries while its predecessor may still have a read lease",
+    make: () => successorDoesNotWait,
+    profile: "leases",
+    startsNew: true,
+    foundBySeed: 1n,
+  },
+  {
+    name: "forwarded-read-at-once",
+    what: "a read that its sender confirms is served at once, before earlier reads and before committed entries are applied",
+    make: () => forwardedReadAtOnce,
+    profile: "leases",
+    startsNew: true,
+    foundBySeed: 1n,
+  },
+];
