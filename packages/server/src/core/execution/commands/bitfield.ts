@@ -16,6 +16,7 @@ import { BIT_OFFSET_OUT_OF_RANGE, parseBitOffset } from "./bitmap.ts";
 import { RETURNS_VIEW } from "./costs.ts";
 import { defineCommands } from "./define.ts";
 import { err, NOT_AN_INTEGER, SYNTAX_ERROR } from "./errors.ts";
+import { BITFIELD } from "./events/key-rules.ts";
 import { exact, parseShortInteger, parseWhole } from "./integer-text.ts";
 import { isWord, word } from "./keywords.ts";
 import { integer } from "./replies.ts";
@@ -149,6 +150,20 @@ function executeInPages(string: PagedString, operations: readonly Operation[]): 
   return items.length === operations.length ? items : undefined;
 }
 
+/** SET has changed its field unless it returns the value that it was given, and INCRBY unless it adds 0. */
+function noteChange(
+  { events }: CommandContext,
+  key: Uint8Array,
+  operations: readonly Operation[],
+  items: readonly Reply[],
+): void {
+  const changes = ({ kind, value }: Operation, at: number): boolean => {
+    const item = items[at] as Reply;
+    return kind !== "get" && item.type === "integer" && BigInt(value) !== BigInt(kind === "set" ? item.value : 0);
+  };
+  if (events !== undefined && operations.some(changes)) events.note("setbit", key);
+}
+
 function run(context: CommandContext, slot: Slot, args: readonly Uint8Array[]): Reply | typeof NOT_RESIDENT {
   const key = args[0] as Uint8Array;
   const row = context.get(slot, key, true);
@@ -159,14 +174,18 @@ function run(context: CommandContext, slot: Slot, args: readonly Uint8Array[]): 
   const written = bytesWritten(operations);
   if (written === 0 ? row?.kind === RowKind.pagedString : changesPages(context, row, written)) {
     const string = openToChange(context, slot, key, row);
+    if (written > string.length) context.events?.note("setbit", key);
     const items = executeInPages(string, operations);
+    if (items !== undefined) noteChange(context, key, operations, items);
     if (items === undefined || (written > 0 && !saveChanges(context, slot, key, row, string))) return NOT_RESIDENT;
     return { type: "array", items };
   }
   const before = row === null ? EMPTY_BYTES : row.payload;
   if (written === 0) return { type: "array", items: operations.map((one) => execute(before, one)) };
   const payload = toChange(context, row, Math.max(before.length, written));
+  if (written > before.length) context.events?.note("setbit", key);
   const items = operations.map((one) => execute(payload, one));
+  noteChange(context, key, operations, items);
   putChanged(context, slot, key, row, payload);
   return { type: "array", items };
 }
@@ -195,6 +214,7 @@ export const bitfieldCommands: readonly CommandSpec[] = defineCommands("bitmap",
     keys: ONE_KEY,
     keyUses: ["RW access update variable_flags"],
     replies: ["array"],
+    events: BITFIELD,
     cost: { growth: bytesSetBy },
     ...checksWithLimit((args, bytesMax) => check(args, false, bytesMax)),
     isReplySelfContained: true,

@@ -4,6 +4,7 @@ import { type Row, RowKind } from "../../storage/store/index.ts";
 import { RETURNS_VIEW } from "./costs.ts";
 import { defineCommands } from "./define.ts";
 import { err, SYNTAX_ERROR } from "./errors.ts";
+import { emits, stores } from "./events/rules.ts";
 import { parseInt64, parseShortInteger } from "./integer-text.ts";
 import { word } from "./keywords.ts";
 import { integer } from "./replies.ts";
@@ -231,6 +232,7 @@ export const bitmapCommands: readonly CommandSpec[] = defineCommands("bitmap", [
     keys: ONE_KEY,
     keyUses: ["RW access update"],
     replies: ["integer"],
+    events: emits("setbit"),
     cost: { growth: (args) => (parseBitOffset(args[1] as Uint8Array) ?? 0) >>> 3 },
     ...checksWithLimit((args, bytesMax) => {
       if (parseBitOffset(args[1] as Uint8Array, bytesMax) === undefined) return BIT_OFFSET_OUT_OF_RANGE;
@@ -272,6 +274,7 @@ export const bitmapCommands: readonly CommandSpec[] = defineCommands("bitmap", [
     keys: { first: 2, last: -1, step: 1 },
     keyUses: ["OW update", "RO access"],
     replies: ["integer"],
+    events: stores("set"),
     cost: { values: { first: 3, last: -1, step: 1 } },
     check: checkOperation,
     run: combine,

@@ -3,6 +3,7 @@ import { type Row, RowKind } from "../../storage/store/index.ts";
 import { addDecimals, decimalText, parseDecimal, rangeAt, TEXT_BYTES_MAX, ZERO } from "./decimal.ts";
 import { defineCommands } from "./define.ts";
 import { err, NOT_AN_INTEGER } from "./errors.ts";
+import { emits } from "./events/rules.ts";
 import { exact, INT64_MIN, isInt64, parseInt64, parseShortInteger, parseWhole } from "./integer-text.ts";
 import { bulk } from "./replies.ts";
 import { readRange, stringLength } from "./string-pages.ts";
@@ -87,6 +88,7 @@ export const counterCommands: readonly CommandSpec[] = defineCommands("string", 
     keys: ONE_KEY,
     keyUses: ["RW access update"],
     replies: ["integer"],
+    events: emits("incrby"),
     run: (context, slot, args) => add(context, slot, args[0] as Uint8Array, 1),
   },
   {
@@ -102,6 +104,7 @@ export const counterCommands: readonly CommandSpec[] = defineCommands("string", 
     keys: ONE_KEY,
     keyUses: ["RW access update"],
     replies: ["integer"],
+    events: emits("incrby"),
     run: (context, slot, args) => add(context, slot, args[0] as Uint8Array, -1),
   },
   {
@@ -117,6 +120,7 @@ export const counterCommands: readonly CommandSpec[] = defineCommands("string", 
     keys: ONE_KEY,
     keyUses: ["RW access update"],
     replies: ["integer"],
+    events: emits("incrby"),
     check: (args) => (parseWhole(args[1] as Uint8Array) === undefined ? NOT_AN_INTEGER : undefined),
     run(context, slot, args) {
       const by = parseWhole(args[1] as Uint8Array);
@@ -136,6 +140,7 @@ export const counterCommands: readonly CommandSpec[] = defineCommands("string", 
     keys: ONE_KEY,
     keyUses: ["RW access update"],
     replies: ["integer"],
+    events: emits("incrby"),
     check(args) {
       const by = parseWhole(args[1] as Uint8Array);
       if (by === undefined) return NOT_AN_INTEGER;
@@ -160,6 +165,7 @@ export const counterCommands: readonly CommandSpec[] = defineCommands("string", 
     keys: ONE_KEY,
     keyUses: ["RW access update"],
     replies: ["bulk"],
+    events: emits("incrbyfloat"),
     check: (args) => (parseDecimal(args[1] as Uint8Array) === undefined ? NOT_A_FLOAT : undefined),
     run: addFloat,
   },

@@ -3,6 +3,7 @@ import { newRow } from "../../storage/store/index.ts";
 import { copyValue } from "./collections/copy.ts";
 import { defineCommands } from "./define.ts";
 import { err, NOT_AN_INTEGER } from "./errors.ts";
+import { moves } from "./events/key-rules.ts";
 import { parseInt64 } from "./integer-text.ts";
 import { slotFor } from "./slots.ts";
 import { pagedIfLarge } from "./string-pages.ts";
@@ -35,6 +36,7 @@ export const databaseCommands: readonly CommandSpec[] = defineCommands("generic"
     keys: ONE_KEY,
     keyUses: ["RW access update"],
     replies: ["integer"],
+    events: moves("move_from", "move_to"),
     check(args) {
       const database = databaseNamed(args[1] as Uint8Array);
       return typeof database === "number" ? undefined : database;

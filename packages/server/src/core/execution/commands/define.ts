@@ -2,6 +2,7 @@
 
 import { abortable, toCheck } from "./collections/collection.ts";
 import { READS_NO_VALUE } from "./costs.ts";
+import { MISSES } from "./events/rules.ts";
 import { FAMILIES, type FamilyName } from "./families.ts";
 import { type CommandSpec, NO_KEYS, type ReplyType } from "./types.ts";
 
@@ -30,6 +31,7 @@ export type ShardCommand = ClientCommand &
     | "checkFromLevel3"
     | "checkBelowLevel3"
     | "cost"
+    | "events"
     | "isReplySelfContained"
   > & {
     readonly level: FixedLevel;
@@ -53,7 +55,7 @@ export type CommandDeclaration = ShardCommand | NodeCommand;
 
 /** A command that nodes send to shards. Clients cannot name it, so it has no documentation and no ACL category. */
 export type InternalCommand = Mandatory<"name" | "opcode" | "arity" | "flags" | "keys"> &
-  Optional<"keysIn" | "hasUndeclaredKeys" | "commandsIn" | "check" | "run" | "isOnCollection"> & {
+  Optional<"keysIn" | "hasUndeclaredKeys" | "commandsIn" | "check" | "run" | "events" | "isOnCollection"> & {
     readonly level: FixedLevel;
   };
 
@@ -95,6 +97,7 @@ function defineShardCommand(family: FamilyName, { parse, ...fields }: ShardComma
   return createSpec({
     ...fields,
     family,
+    ...(fields.flags.includes("readonly") && fields.hasUndeclaredKeys !== true && { events: fields.events ?? MISSES }),
     ...(parse !== undefined && { check: toCheck(parse) }),
     ...(FAMILIES[family].isCollection === true && {
       run: abortable(fields.run),
@@ -143,6 +146,7 @@ function createSpec(fields: Mandatory<"name" | "family" | "arity" | "flags"> & P
     checkFromLevel3: fields.checkFromLevel3,
     checkBelowLevel3: fields.checkBelowLevel3,
     run: fields.run,
+    events: fields.events,
     isReplySelfContained: fields.isReplySelfContained,
     isOnCollection: fields.isOnCollection,
   } satisfies Record<keyof CommandSpec, unknown> as CommandSpec;

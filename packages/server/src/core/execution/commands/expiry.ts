@@ -3,6 +3,7 @@ import { newRow } from "../../storage/store/index.ts";
 import { READS_NO_VALUE } from "./costs.ts";
 import { defineCommands, type ShardCommand } from "./define.ts";
 import { err, NOT_AN_INTEGER, quoted } from "./errors.ts";
+import { emits, expires } from "./events/rules.ts";
 import { EX, EXAT, type ExpireForm, expireMoment, invalidExpireTime, PX, PXAT } from "./expire-time.ts";
 import { parseInt64 } from "./integer-text.ts";
 import { word } from "./keywords.ts";
@@ -120,6 +121,7 @@ export const expiryCommands: readonly CommandSpec[] = defineCommands("generic", 
     keys: ONE_KEY,
     keyUses: ["RW update"],
     replies: ["integer"],
+    events: expires("expire"),
     ...setExpiry("expire", EX),
   },
   {
@@ -135,6 +137,7 @@ export const expiryCommands: readonly CommandSpec[] = defineCommands("generic", 
     keys: ONE_KEY,
     keyUses: ["RW update"],
     replies: ["integer"],
+    events: expires("expire"),
     ...setExpiry("pexpire", PX),
   },
   {
@@ -150,6 +153,7 @@ export const expiryCommands: readonly CommandSpec[] = defineCommands("generic", 
     keys: ONE_KEY,
     keyUses: ["RW update"],
     replies: ["integer"],
+    events: expires("expire"),
     ...setExpiry("expireat", EXAT),
   },
   {
@@ -165,6 +169,7 @@ export const expiryCommands: readonly CommandSpec[] = defineCommands("generic", 
     keys: ONE_KEY,
     keyUses: ["RW update"],
     replies: ["integer"],
+    events: expires("expire"),
     ...setExpiry("pexpireat", PXAT),
   },
   {
@@ -246,6 +251,7 @@ export const expiryCommands: readonly CommandSpec[] = defineCommands("generic", 
     keys: ONE_KEY,
     keyUses: ["RW update"],
     replies: ["integer"],
+    events: emits("persist"),
     run(context, slot, args) {
       const key = args[0] as Uint8Array;
       const row = context.get(slot, key);

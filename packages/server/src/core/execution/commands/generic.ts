@@ -7,6 +7,8 @@ import { READS_NO_VALUE } from "./costs.ts";
 import { databaseNamed, LEVEL_OF_DATABASES, SAME_OBJECTS } from "./databases.ts";
 import { defineCommands } from "./define.ts";
 import { err, NOT_AN_INTEGER, SYNTAX_ERROR } from "./errors.ts";
+import { moves, replaces } from "./events/key-rules.ts";
+import { DELETES } from "./events/rules.ts";
 import { word } from "./keywords.ts";
 import { integer } from "./replies.ts";
 import { slotFor } from "./slots.ts";
@@ -147,6 +149,7 @@ export const genericCommands: readonly CommandSpec[] = defineCommands("generic",
     keys: ALL_KEYS,
     keyUses: ["RM delete"],
     replies: ["integer"],
+    events: DELETES,
     cost: READS_NO_VALUE,
     tips: [MULTI_SHARD, SUM],
     run: remove,
@@ -164,6 +167,7 @@ export const genericCommands: readonly CommandSpec[] = defineCommands("generic",
     keys: ALL_KEYS,
     keyUses: ["RM delete"],
     replies: ["integer"],
+    events: DELETES,
     cost: READS_NO_VALUE,
     tips: [MULTI_SHARD, SUM],
     run: remove,
@@ -235,6 +239,7 @@ export const genericCommands: readonly CommandSpec[] = defineCommands("generic",
     keys: TWO_KEYS,
     keyUses: ["RW access delete", "OW update"],
     replies: ["simple"],
+    events: moves("rename_from", "rename_to"),
     cost: { values: ONE_KEY },
     run: (context, slot, args) => rename(context, slot, args, false),
   },
@@ -251,6 +256,7 @@ export const genericCommands: readonly CommandSpec[] = defineCommands("generic",
     keys: TWO_KEYS,
     keyUses: ["RW access delete", "OW insert"],
     replies: ["integer"],
+    events: moves("rename_from", "rename_to"),
     cost: { values: ONE_KEY },
     run: (context, slot, args) => rename(context, slot, args, true),
   },
@@ -267,6 +273,7 @@ export const genericCommands: readonly CommandSpec[] = defineCommands("generic",
     keys: TWO_KEYS,
     keyUses: ["RO access", "OW update"],
     replies: ["integer"],
+    events: replaces("copy_to"),
     cost: { values: ONE_KEY },
     levelWith(args) {
       const { database = 0 } = copyOptions(args) as CopyOptions;

@@ -9,6 +9,7 @@
  * - A command that `validateCommand` rejects is never replicated. A write whose handler returns an error has been
  *   replicated, but has changed nothing.
  * - COMMAND, the ACL categories and docs/use/commands.md are derived from the table.
+ * - Keyspace events (`events/`) follow from a rule in the command's declaration. Recording them changes no result.
  * - `level-1/` only decides how entries of format level 1 are applied. Cost estimates (`costs.ts`) do not use it.
  *
  * This folder knows nothing about connections, protocols or the location of shards. The handlers of commands without an
@@ -43,6 +44,11 @@ export {
   wrongForm,
 } from "./errors.ts";
 export { restrictedScript, scripts } from "./eval.ts";
+export { eventClassesOf, normalizeEventSetting } from "./events/classes.ts";
+export { EXPIRED_FIELDS } from "./events/collection-rules.ts";
+export { COMMAND_EVENTS_BYTES_MAX, KeyEvents, runCommand } from "./events/recorder.ts";
+export { NO_EVENTS } from "./events/rules.ts";
+export type { EventRule, KeyEvent, Presence } from "./events/types.ts";
 export { FAMILIES, type Family, type FamilyName } from "./families.ts";
 export { INT64_TEXT_BYTES_MAX, parseInt64 } from "./integer-text.ts";
 export { word } from "./keywords.ts";
@@ -77,7 +83,7 @@ export {
   tooManyArguments,
 } from "./request-size.ts";
 export { closeSession, once, openSession } from "./sessions.ts";
-export { isDivisible, slotFor, slotOfKey } from "./slots.ts";
+export { isDivisible, selectedDatabase, slotFor, slotOfKey } from "./slots.ts";
 export { entriesReady, servesAllWaiters } from "./streams/blocking.ts";
 export {
   allCommands,
@@ -110,7 +116,6 @@ export { versionOf } from "./watch.ts";
 export {
   checkFlushMode,
   databasesToSwap,
-  selectedDatabase,
   wholeKeyspace,
   wholeKeyspaceCommandOf,
 } from "./whole-keyspace.ts";

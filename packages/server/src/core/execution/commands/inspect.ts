@@ -6,6 +6,7 @@ import { pagesBytes } from "./collections/memory.ts";
 import { READS_NO_VALUE } from "./costs.ts";
 import { defineCommands, helpCommand } from "./define.ts";
 import { err, NOT_AN_INTEGER, SYNTAX_ERROR } from "./errors.ts";
+import { NO_EVENTS } from "./events/rules.ts";
 import { parseInt64 } from "./integer-text.ts";
 import { word } from "./keywords.ts";
 import { integer } from "./replies.ts";
@@ -118,6 +119,7 @@ export const inspectCommands: readonly CommandSpec[] = [
           keys: SUBCOMMAND_KEY,
           keyUses: ["RO"],
           replies: ["bulk", "nil"],
+          events: NO_EVENTS,
           tips: [NONDETERMINISTIC_OUTPUT],
           run: runObject,
         },
@@ -134,6 +136,7 @@ export const inspectCommands: readonly CommandSpec[] = [
           keys: SUBCOMMAND_KEY,
           keyUses: ["RO"],
           replies: ["integer", "nil"],
+          events: NO_EVENTS,
           tips: [NONDETERMINISTIC_OUTPUT],
           run: runObject,
         },
@@ -151,6 +154,7 @@ export const inspectCommands: readonly CommandSpec[] = [
           keys: SUBCOMMAND_KEY,
           keyUses: ["RO"],
           replies: ["nil"],
+          events: NO_EVENTS,
           tips: [NONDETERMINISTIC_OUTPUT],
           run: runObject,
         },
@@ -167,6 +171,7 @@ export const inspectCommands: readonly CommandSpec[] = [
           keys: SUBCOMMAND_KEY,
           keyUses: ["RO"],
           replies: ["integer", "nil"],
+          events: NO_EVENTS,
           tips: [NONDETERMINISTIC_OUTPUT],
           run: runObject,
         },
@@ -234,6 +239,7 @@ export const inspectCommands: readonly CommandSpec[] = [
           keys: SUBCOMMAND_KEY,
           keyUses: ["RO"],
           replies: ["integer", "nil"],
+          events: NO_EVENTS,
           cost: READS_NO_VALUE,
           check: checkSamples,
           run: abortable(bytesOf),

@@ -1,5 +1,7 @@
 import { defineInternalCommand } from "./define.ts";
 import { err } from "./errors.ts";
+import { NO_EVENTS } from "./events/rules.ts";
+import type { EventRule } from "./events/types.ts";
 import { array, integer } from "./replies.ts";
 import { slotFor } from "./slots.ts";
 import { ALL_KEYS, type CommandSpec, type Handler, NOT_RESIDENT, type Reply } from "./types.ts";
@@ -49,13 +51,17 @@ const observe =
     return array(values === undefined ? numbers : [...numbers, values]);
   };
 
+const MISSED_KEYS: EventRule = (command) => {
+  for (const key of command.args) command.emitMiss(key);
+};
+
 export function observingCommands(mget: CommandSpec): ObservingCommands {
-  const read = (name: string, opcode: number, run: Handler): CommandSpec =>
-    defineInternalCommand({ name, opcode, level: 3, arity: -2, flags: ["readonly"], keys: ALL_KEYS, run });
+  const read = (name: string, opcode: number, run: Handler, events: EventRule = MISSED_KEYS): CommandSpec =>
+    defineInternalCommand({ name, opcode, level: 3, arity: -2, flags: ["readonly"], keys: ALL_KEYS, run, events });
   return {
     exists: read("observe.exists", 240, observe(undefined, true)),
     values: read("observe.values", 241, observe(mget.run, false)),
-    confirm: read("observe.confirm", 242, observe(undefined, false)),
+    confirm: read("observe.confirm", 242, observe(undefined, false), NO_EVENTS),
   };
 }
 

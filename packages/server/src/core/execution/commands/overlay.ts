@@ -10,6 +10,7 @@ import {
   type Slot,
 } from "../../base/index.ts";
 import { type FoundKey, newRow, type Row, type RowHead } from "../../storage/store/index.ts";
+import type { EventRecorder, Presence } from "./events/types.ts";
 import { OverlayDatabases } from "./overlay-databases.ts";
 import { OverlayPages } from "./overlay-pages.ts";
 import { slotFor } from "./slots.ts";
@@ -41,6 +42,7 @@ export class Overlay implements TransactionRows {
   readonly level: Level;
   readonly pages: OverlayPages;
   readonly databases: OverlayDatabases | undefined;
+  readonly events: EventRecorder | undefined;
   readonly #under: CommandContext;
   readonly mutablePayloads: Set<Uint8Array> = new Set();
   /** Indexed by `#nameOf`. */
@@ -59,6 +61,7 @@ export class Overlay implements TransactionRows {
     this.nowMs = under.nowMs;
     this.version = under.version;
     this.level = under.level;
+    this.events = under.events?.nested();
     this.pages = new OverlayPages(under);
     this.databases = under.databases && new OverlayDatabases(under, (database) => this.#discard(database));
   }
@@ -126,6 +129,7 @@ export class Overlay implements TransactionRows {
   }
 
   #change(slot: Slot, key: Uint8Array, row: Row | null): void {
+    this.events?.changing(slot, key, row !== null);
     const name = this.#nameOf(slot, key);
     const known = this.#changes.get(name);
     const before = known?.row?.payload;
@@ -174,6 +178,12 @@ export class Overlay implements TransactionRows {
     const changed = this.#changes.get(this.#nameOf(slot, key));
     if (changed !== undefined) return changed.row?.payload.length ?? 0;
     return this.#isFlushed(slot) ? 0 : this.#under.lengthOf(slot, key);
+  }
+
+  presenceOf(slot: Slot, key: Uint8Array): Presence | undefined {
+    const changed = this.#changes.get(this.#nameOf(slot, key));
+    if (changed !== undefined) return changed.row === null ? "absent" : "present";
+    return this.#isFlushed(slot) ? "absent" : this.#under.presenceOf?.(slot, key);
   }
 
   charge(bytes: number): boolean {
@@ -236,5 +246,6 @@ export class Overlay implements TransactionRows {
     if (this.#under.databases !== undefined) this.databases?.commit(this.#under.databases);
     this.pages.commit(changes);
     this.#under.change(changes);
+    if (this.events !== undefined) this.#under.events?.append(this.events);
   }
 }

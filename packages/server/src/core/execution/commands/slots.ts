@@ -1,7 +1,15 @@
 import { keySlot } from "@sherd/client/protocol";
-import { databaseOf, inDatabase, isInAnySlots, type Slot, slot as toSlot } from "../../base/index.ts";
+import {
+  assert,
+  DATABASES,
+  databaseOf,
+  inDatabase,
+  isInAnySlots,
+  type Slot,
+  slot as toSlot,
+} from "../../base/index.ts";
 import { MULTI_SHARD } from "./tips.ts";
-import type { CommandSpec } from "./types.ts";
+import type { CommandContext, CommandSpec } from "./types.ts";
 
 export const slotOfKey = (key: Uint8Array): Slot => toSlot(keySlot(key));
 
@@ -11,3 +19,11 @@ export const slotFor = (slot: Slot, key: Uint8Array): Slot =>
 
 /** Returns true if the command may be split across shards, such as MSET. A split write is not atomic. */
 export const isDivisible = ({ tips }: CommandSpec): boolean => tips?.includes(MULTI_SHARD) === true;
+
+/** The number by which clients know the slot's database. After SWAPDB it differs from the number in the slot. */
+export function selectedDatabase(context: CommandContext, slot: Slot): number {
+  for (let database = 0; ; database += 1) {
+    assert(database < DATABASES, "every stored database has a number for clients");
+    if (context.slotIn(database, slot) === slot) return database;
+  }
+}

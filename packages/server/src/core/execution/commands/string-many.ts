@@ -2,6 +2,7 @@ import type { Slot } from "../../base/index.ts";
 import { READS_NO_VALUE, RETURNS_VIEW } from "./costs.ts";
 import { defineCommands } from "./define.ts";
 import { wrongArity } from "./errors.ts";
+import { emits } from "./events/rules.ts";
 import { valuesTooLong } from "./reply-errors.ts";
 import { stringLength } from "./string-pages.ts";
 import { bulkOf, checksWithLimit, isString, putString, valueTooLong } from "./string-row.ts";
@@ -101,6 +102,7 @@ export const stringManyCommands: readonly CommandSpec[] = defineCommands("string
     keys: { first: 1, last: -1, step: 2 },
     keyUses: ["OW update"],
     replies: ["simple"],
+    events: emits("set"),
     cost: READS_NO_VALUE,
     tips: [MULTI_SHARD, ALL_SUCCEEDED],
     ...checksWithLimit((args, bytesMax) => checkPairs("mset", args, bytesMax)),
@@ -123,6 +125,7 @@ export const stringManyCommands: readonly CommandSpec[] = defineCommands("string
     keys: { first: 1, last: -1, step: 2 },
     keyUses: ["OW insert"],
     replies: ["integer"],
+    events: emits("set"),
     cost: READS_NO_VALUE,
     ...checksWithLimit((args, bytesMax) => checkPairs("msetnx", args, bytesMax)),
     run(context, slot, args) {

@@ -3,6 +3,7 @@ import { RowKind } from "../../storage/store/index.ts";
 import { READS_NO_VALUE, RETURNS_VIEW } from "./costs.ts";
 import { defineCommands } from "./define.ts";
 import { err, NOT_AN_INTEGER } from "./errors.ts";
+import { emits } from "./events/rules.ts";
 import { parseInt64 } from "./integer-text.ts";
 import { bulk, integer } from "./replies.ts";
 import { changesPages, readRange, stringLength, writeRange } from "./string-pages.ts";
@@ -127,6 +128,7 @@ export const stringRangeCommands: readonly CommandSpec[] = defineCommands("strin
     keys: ONE_KEY,
     keyUses: ["RW insert"],
     replies: ["integer"],
+    events: emits("append"),
     ...CHECK_VALUE,
     isReplySelfContained: true,
     run: append,
@@ -194,6 +196,7 @@ export const stringRangeCommands: readonly CommandSpec[] = defineCommands("strin
     keys: ONE_KEY,
     keyUses: ["RW update"],
     replies: ["integer"],
+    events: emits("setrange"),
     cost: { growth: (args) => ((args[2] as Uint8Array).length === 0 ? 0 : Number(parseInt64(args[1] as Uint8Array))) },
     ...checksWithLimit(checkSetRange),
     isReplySelfContained: true,

@@ -3,6 +3,8 @@ import { newRow, RowKind } from "../../storage/store/index.ts";
 import { READS_NO_VALUE, RETURNS_VIEW } from "./costs.ts";
 import { defineCommands, type ShardCommand } from "./define.ts";
 import { SYNTAX_ERROR } from "./errors.ts";
+import { GETEX, SET, SET_WITH_TTL } from "./events/key-rules.ts";
+import { DELETES, emits, readsFirstKey } from "./events/rules.ts";
 import { EX, type ExpireForm, PX } from "./expire-time.ts";
 import { isWord } from "./keywords.ts";
 import { expiryOf, stringOptions } from "./string-options.ts";
@@ -149,6 +151,7 @@ export const stringCommands: readonly CommandSpec[] = defineCommands("string", [
     keys: ONE_KEY,
     keyUses: ["RW access update variable_flags"],
     replies: ["simple", "bulk", "nil"],
+    events: SET,
     cost: { values: (args) => (hasGetOption(args) ? ONE_KEY : NO_KEYS) },
     ...checksWithLimit((args, bytesMax) => {
       const refusal = valueTooLong(args[1] as Uint8Array, bytesMax);
@@ -177,6 +180,7 @@ export const stringCommands: readonly CommandSpec[] = defineCommands("string", [
     keys: ONE_KEY,
     keyUses: ["OW insert"],
     replies: ["integer"],
+    events: emits("set"),
     cost: READS_NO_VALUE,
     ...CHECK_VALUE,
     run(context, slot, args) {
@@ -201,6 +205,7 @@ export const stringCommands: readonly CommandSpec[] = defineCommands("string", [
     keys: ONE_KEY,
     keyUses: ["OW update"],
     replies: ["simple"],
+    events: SET_WITH_TTL,
     cost: READS_NO_VALUE,
     ...setWithExpiry("setex", EX),
   },
@@ -217,6 +222,7 @@ export const stringCommands: readonly CommandSpec[] = defineCommands("string", [
     keys: ONE_KEY,
     keyUses: ["OW update"],
     replies: ["simple"],
+    events: SET_WITH_TTL,
     cost: READS_NO_VALUE,
     ...setWithExpiry("psetex", PX),
   },
@@ -233,6 +239,7 @@ export const stringCommands: readonly CommandSpec[] = defineCommands("string", [
     keys: ONE_KEY,
     keyUses: ["RW access update"],
     replies: ["bulk", "nil"],
+    events: readsFirstKey(emits("set")),
     ...CHECK_VALUE,
     run(context, slot, args) {
       const key = args[0] as Uint8Array;
@@ -257,6 +264,7 @@ export const stringCommands: readonly CommandSpec[] = defineCommands("string", [
     keys: ONE_KEY,
     keyUses: ["RW access delete"],
     replies: ["bulk", "nil"],
+    events: readsFirstKey(DELETES),
     run(context, slot, args) {
       const key = args[0] as Uint8Array;
       const row = context.get(slot, key);
@@ -281,6 +289,7 @@ export const stringCommands: readonly CommandSpec[] = defineCommands("string", [
     keys: ONE_KEY,
     keyUses: ["RW access update"],
     replies: ["bulk", "nil"],
+    events: GETEX,
     check: (args) => (stringOptions("getex", args) === undefined ? SYNTAX_ERROR : undefined),
     run: getAndSetExpiry,
   },

@@ -20,6 +20,12 @@ test("the opcodes of released levels never change, and a new command does not cl
   );
 });
 
+test("every command that writes keys declares its keyspace events", () => {
+  const writes = named.filter(({ opcode, flags }) => opcode > 0 && flags.includes("write"));
+  const silent = writes.filter(({ events, family }) => events === undefined && family !== "scripting");
+  expect(silent.map(({ name }) => name)).toEqual([]);
+});
+
 test("an opcode leads to the handler of its command", () => {
   for (const spec of named) if (spec.opcode > 0) expect(commandByOpcode(spec.opcode)?.run, spec.name).toBe(spec.run);
   for (const opcode of [0, -1, 0xfeff, 0xff00, 1.5]) expect(commandByOpcode(opcode)).toBeUndefined();

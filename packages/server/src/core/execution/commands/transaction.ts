@@ -9,10 +9,12 @@ import {
 } from "../../base/index.ts";
 import { defineInternalCommand } from "./define.ts";
 import { err, wrongArity } from "./errors.ts";
+import { runCommand } from "./events/recorder.ts";
 import { runAtLevel1 } from "./level-1/transaction.ts";
 import { Overlay } from "./overlay.ts";
 import { objectCountOf, replyBytes, replyBytesBelowLevel3, replyObjectsMax } from "./replies.ts";
 import { replyLimitText, tooManyElements } from "./reply-errors.ts";
+import { selectedDatabase } from "./slots.ts";
 import { CostAccumulator } from "./transaction-costs.ts";
 import { decodeTransaction, type Transaction } from "./transaction-format.ts";
 import {
@@ -26,7 +28,6 @@ import {
 } from "./types.ts";
 import { arityFits } from "./validate.ts";
 import { isUnchanged, watch } from "./watch.ts";
-import { selectedDatabase } from "./whole-keyspace.ts";
 
 /**
  * The internal commands that implement EXEC and WATCH on a shard. A whole transaction is encoded as one command, so it
@@ -167,7 +168,7 @@ function run(context: CommandContext, slot: Slot, transaction: Transaction): Rep
     assert(spec.run !== undefined, "every queued command has a handler");
     if (!rows.charge(fixedWorkOf(args, context.level))) return NOT_RESIDENT;
     const named = database ?? ownDatabase;
-    const reply = spec.run(rows, named === undefined ? slot : rows.slotIn(named, slot), args);
+    const reply = runCommand(spec, rows, named === undefined ? slot : rows.slotIn(named, slot), args);
     // The command has exceeded the work limit, possibly through its writes.
     if (!rows.charge(0)) return NOT_RESIDENT;
     if (reply === NOT_RESIDENT) progress.isComplete = false;

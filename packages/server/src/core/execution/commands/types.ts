@@ -1,9 +1,12 @@
 import type { Level, Paging, Slot } from "../../base/index.ts";
 import type { PageEdit, PageStore, UnlinkedPage } from "../../storage/btree/index.ts";
 import type { FoundKey, Row, RowHead, RowKind } from "../../storage/store/index.ts";
+import type { TransactionCosts } from "./cost-types.ts";
+import type { EventRecorder, EventRule, Presence } from "./events/types.ts";
 import type { FamilyName } from "./families.ts";
 import type { Reply } from "./reply-types.ts";
 
+export * from "./cost-types.ts";
 export * from "./reply-types.ts";
 
 /**
@@ -170,6 +173,10 @@ export interface CommandContext {
    * does not count as an access to the key.
    */
   lengthOf(slot: Slot, key: Uint8Array): number | undefined;
+  /** Undefined unless this replica sends the command's keyspace notifications. */
+  readonly events?: EventRecorder | undefined;
+  /** For `events`. It charges nothing and fetches nothing, and returns undefined if the row is not in memory. */
+  presenceOf?(slot: Slot, key: Uint8Array): Presence | undefined;
   /** The remaining budget of `charge`. */
   readonly workLeft: number;
   /** The maximum size of the reply, as measured by `replyBytes`. */
@@ -345,38 +352,6 @@ export interface QueuedCommand {
   readonly args: readonly Uint8Array[];
 }
 
-/** A key whose value is read by consecutive commands of a transaction. */
-export interface ValueRead {
-  readonly key: Uint8Array;
-  /** The number of those commands. */
-  times: number;
-  /** Their total work, as a multiple of the value's length. */
-  work: number;
-}
-
-/** The estimated cost of a transaction, as a function of the lengths of its values. `workAtMost` evaluates it. */
-export interface TransactionCosts {
-  /** The sum of the commands' `CostEstimate.growth`. `growthMost` is the largest term of that sum. */
-  readonly growth: number;
-  readonly growthMost: number;
-  /** Replaces `growth` from format level 3 on, where long strings are stored in pages. */
-  readonly pagedGrowth: number;
-  readonly argumentBytes: number;
-  /** The work that does not depend on the lengths of values. */
-  readonly work: number;
-  readonly values: readonly ValueRead[];
-  /**
-   * The work that is not proportional to the lengths. Each `workAtMost` computes an upper bound from the lengths of the
-   * `values` at the indexes `at`.
-   */
-  readonly others: readonly {
-    readonly workAtMost: (lengths: readonly number[]) => number;
-    readonly at: readonly number[];
-  }[];
-  /** True if a command may copy or move a value to another key. */
-  readonly moves: boolean;
-}
-
 /** The commands of an EXEC, in order. */
 export interface TransactionBody extends Iterable<QueuedCommand> {
   /** Caches the result of `costsIn`, which is needed several times and is slow for thousands of commands. */
@@ -488,6 +463,8 @@ export interface CommandSpec {
    */
   readonly checkBelowLevel3?: (args: readonly Uint8Array[]) => Reply | undefined;
   readonly run?: Handler;
+  /** The command's keyspace events. Scripts and transactions have none of their own. */
+  readonly events?: EventRule;
   /**
    * True if the reply holds no references into page memory. Replies are sent later, so otherwise the next write must
    * copy the pages that this command read.

@@ -34,8 +34,10 @@ export function keysAt(positions: KeyPositions, args: readonly Uint8Array[]): Ui
 }
 
 /** Returns the keys of a command. The caller must have checked the arity. */
-export const keysOf = (spec: CommandSpec, args: readonly Uint8Array[]): readonly Uint8Array[] =>
-  spec.keysIn === undefined ? keysAt(spec.keys, args) : spec.keysIn(args);
+export const keysOf = (
+  spec: Pick<CommandSpec, "keys" | "keysIn">,
+  args: readonly Uint8Array[],
+): readonly Uint8Array[] => (spec.keysIn === undefined ? keysAt(spec.keys, args) : spec.keysIn(args));
 
 /** Returns the channels or patterns that a command names. The caller must have checked the arity. */
 export function channelsOf({ channels }: CommandSpec, args: readonly Uint8Array[]): readonly Uint8Array[] {

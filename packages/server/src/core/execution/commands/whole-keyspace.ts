@@ -1,6 +1,4 @@
 import {
-  assert,
-  DATABASES,
   databaseOf,
   Glob,
   inDatabase,
@@ -17,6 +15,7 @@ import { genericCommands } from "./generic.ts";
 import { parseInt64 } from "./integer-text.ts";
 import { word } from "./keywords.ts";
 import { array, bulk, bulkText, integer } from "./replies.ts";
+import { selectedDatabase } from "./slots.ts";
 import {
   type CommandContext,
   type CommandSpec,
@@ -147,14 +146,6 @@ export function databasesToSwap(args: Args): readonly [number, number] | Reply {
   const [one, other] = [numberOf(args[0], "first"), numberOf(args[1], "second")];
   if (typeof one !== "number") return one;
   return typeof other === "number" ? [one, other] : other;
-}
-
-/** The number by which clients know the slot's database. After SWAPDB it differs from the number in the slot. */
-export function selectedDatabase(context: CommandContext, slot: Slot): number {
-  for (let database = 0; ; database += 1) {
-    assert(database < DATABASES, "every stored database has a number for clients");
-    if (context.slotIn(database, slot) === slot) return database;
-  }
 }
 
 function change({ databases }: CommandContext, apply: (databases: DatabaseChanges) => void): Reply {

@@ -1,6 +1,8 @@
 import { latin1, latin1Bytes } from "../../../base/index.ts";
 import { RowKind } from "../../../storage/store/index.ts";
 import { defineCommands, type KeyLayout, type ShardCommand } from "../define.ts";
+import { LMOVE, LMPOP, RPOPLPUSH, ZMPOP } from "../events/collection-rules.ts";
+import { emits } from "../events/rules.ts";
 import { array } from "../replies.ts";
 import { secondsOutOfRange, TIMEOUT_NEGATIVE, TIMEOUT_NOT_A_FLOAT, TIMEOUT_TEXT_BYTES_MAX } from "../timeouts.ts";
 import { type BlockingRequest, type CommandSpec, type Handler, NIL_ARRAY, type Reply, TWO_KEYS } from "../types.ts";
@@ -120,6 +122,7 @@ const listCommands: readonly CommandSpec[] = defineCommands("list", [
     keys: { first: 1, last: -2, step: 1 },
     keyUses: ["RW access delete"],
     replies: ["array", "nilArray"],
+    events: emits("lpop"),
     ...blockingHooks(LIST_KEYS),
     run: popFirst("left"),
   },
@@ -136,6 +139,7 @@ const listCommands: readonly CommandSpec[] = defineCommands("list", [
     keys: { first: 1, last: -2, step: 1 },
     keyUses: ["RW access delete"],
     replies: ["array", "nilArray"],
+    events: emits("rpop"),
     ...blockingHooks(LIST_KEYS),
     run: popFirst("right"),
   },
@@ -152,6 +156,7 @@ const listCommands: readonly CommandSpec[] = defineCommands("list", [
     keys: TWO_KEYS,
     keyUses: ["RW access delete", "RW insert"],
     replies: ["bulk", "nil", "nilArray"],
+    events: RPOPLPUSH,
     ...blockingHooks(FIRST_KEY),
     run: (context, slot, args) => moveElement(context, slot, popAndPush(args)),
   },
@@ -168,6 +173,7 @@ const listCommands: readonly CommandSpec[] = defineCommands("list", [
     keys: TWO_KEYS,
     keyUses: ["RW access delete", "RW insert"],
     replies: ["bulk", "nil", "nilArray"],
+    events: LMOVE,
     ...blockingHooks(FIRST_KEY, (args) => [moveOf(args), FIRST_KEY(args)]),
     run: (context, slot, args) => moveElement(context, slot, moveOf(args)),
   },
@@ -183,6 +189,7 @@ const listCommands: readonly CommandSpec[] = defineCommands("list", [
     flags: ["write", "blocking"],
     keyUses: ["RW access delete"],
     replies: ["array", "nilArray"],
+    events: LMPOP,
     ...timeoutFirst(RowKind.list, (args) => manyElements(args, 1)),
     run: (context, slot, args) => takeFromMany(context, slot, manyElements(args, 1)),
   },
@@ -202,6 +209,7 @@ const sortedSetCommands: readonly CommandSpec[] = defineCommands("sorted-set", [
     keys: { first: 1, last: -2, step: 1 },
     keyUses: ["RW access delete"],
     replies: ["array", "nilArray"],
+    events: emits("zpopmin"),
     ...blockingHooks(SORTED_KEYS),
     run: popByScore(false),
   },
@@ -218,6 +226,7 @@ const sortedSetCommands: readonly CommandSpec[] = defineCommands("sorted-set", [
     keys: { first: 1, last: -2, step: 1 },
     keyUses: ["RW access delete"],
     replies: ["array", "nilArray"],
+    events: emits("zpopmax"),
     ...blockingHooks(SORTED_KEYS),
     run: popByScore(true),
   },
@@ -233,6 +242,7 @@ const sortedSetCommands: readonly CommandSpec[] = defineCommands("sorted-set", [
     flags: ["write", "blocking"],
     keyUses: ["RW access delete"],
     replies: ["array", "nilArray"],
+    events: ZMPOP,
     ...timeoutFirst(RowKind.sortedSet, (args) => manyMembers(args, 1)),
     run: (context, slot, args) => popFromMany(context, slot, manyMembers(args, 1)),
   },

@@ -12,6 +12,7 @@ import {
 } from "../../../storage/btree/index.ts";
 import { newRow, type Row, type RowKind } from "../../../storage/store/index.ts";
 import { err } from "../errors.ts";
+import type { EventName } from "../events/classes.ts";
 import { objectCountOf, replyBytes, replyObjectsMax } from "../replies.ts";
 import { replyTooLarge, tooManyElements } from "../reply-errors.ts";
 import { slotFor } from "../slots.ts";
@@ -129,6 +130,11 @@ export class Collection {
   insert(member: Uint8Array, value: Uint8Array, tree: Tree = this.tree): void {
     checkElementSize(this.context.level, member, value);
     tree.insert(this.hash(member), member, value);
+  }
+
+  /** See `EventRecorder.note`. */
+  note(name: EventName): void {
+    this.context.events?.note(name, this.key);
   }
 
   /** Writes the buffered changes, under the same rules as `saveAll`. */

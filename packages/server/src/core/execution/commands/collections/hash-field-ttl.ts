@@ -2,6 +2,8 @@ import type { Slot } from "../../../base/index.ts";
 import { missPage } from "../../../storage/btree/index.ts";
 import { defineCommands, type ShardCommand } from "../define.ts";
 import { err, NOT_AN_INTEGER, SYNTAX_ERROR } from "../errors.ts";
+import { HSETEX } from "../events/collection-rules.ts";
+import { emits, NOTED, readsFirstKey } from "../events/rules.ts";
 import { EX, EXAT, type ExpireForm, expireMoment, invalidExpireTime, PX, PXAT } from "../expire-time.ts";
 import { type Conditions, conditionsOf, holds } from "../expiry.ts";
 import { parseInt64 } from "../integer-text.ts";
@@ -82,6 +84,7 @@ function eachFieldOf(hash: Hash | undefined, fields: Args, none: Reply, step: Fi
 function applyExpiry(hash: Hash, field: Uint8Array, expiryMs: number): boolean {
   if (expiryMs > hash.context.nowMs) hash.setExpiry(field, expiryMs);
   else hash.remove(field);
+  hash.note(expiryMs > hash.context.nowMs ? "hexpire" : "hexpired");
   return expiryMs > hash.context.nowMs;
 }
 
@@ -169,7 +172,10 @@ function getWithExpiry(context: CommandContext, slot: Slot, args: Args): Reply {
   return eachFieldOf(found, options.fields, NIL, (hash, field) => {
     const value = bulk(hash.fieldValue);
     if (expiryMs !== undefined) applyExpiry(hash, field, expiryMs);
-    else if (options.flags.has("persist")) hash.setExpiry(field, 0);
+    else if (options.flags.has("persist") && hash.expiresAtMs !== 0) {
+      hash.setExpiry(field, 0);
+      hash.note("hpersist");
+    }
     return value;
   });
 }
@@ -197,6 +203,9 @@ function setWithExpiry(context: CommandContext, slot: Slot, args: Args): Reply {
     hash.set(field, arg(options.fields, at * 2 + 1), expiresAtMs);
   });
   if (hash.isChanged) hash.save();
+  hash.note("hset");
+  if (options.form !== undefined) hash.note("hexpire");
+  if (options.form !== undefined && expiryMs <= context.nowMs) hash.note("hexpired");
   return ONE;
 }
 
@@ -261,6 +270,7 @@ export const hashFieldTtlCommands: readonly CommandSpec[] = defineCommands("hash
     keys: ONE_KEY,
     keyUses: ["RW update"],
     replies: ["array"],
+    events: NOTED,
     ...expireHooks("hexpire", EX),
   },
   {
@@ -276,6 +286,7 @@ export const hashFieldTtlCommands: readonly CommandSpec[] = defineCommands("hash
     keys: ONE_KEY,
     keyUses: ["RW update"],
     replies: ["array"],
+    events: NOTED,
     ...expireHooks("hpexpire", PX),
   },
   {
@@ -291,6 +302,7 @@ export const hashFieldTtlCommands: readonly CommandSpec[] = defineCommands("hash
     keys: ONE_KEY,
     keyUses: ["RW update"],
     replies: ["array"],
+    events: NOTED,
     ...expireHooks("hexpireat", EXAT),
   },
   {
@@ -306,6 +318,7 @@ export const hashFieldTtlCommands: readonly CommandSpec[] = defineCommands("hash
     keys: ONE_KEY,
     keyUses: ["RW update"],
     replies: ["array"],
+    events: NOTED,
     ...expireHooks("hpexpireat", PXAT),
   },
   {
@@ -387,6 +400,7 @@ export const hashFieldTtlCommands: readonly CommandSpec[] = defineCommands("hash
     keys: ONE_KEY,
     keyUses: ["RW update"],
     replies: ["array"],
+    events: emits("hpersist"),
     parse: (args) => onlyFields(args),
     run: (context, slot, args) =>
       eachField(context, slot, arg(args, 0), onlyFields(args), NO_FIELD, (hash, field) => {
@@ -410,6 +424,7 @@ export const hashFieldTtlCommands: readonly CommandSpec[] = defineCommands("hash
     keys: ONE_KEY,
     keyUses: ["RW access update"],
     replies: ["array"],
+    events: readsFirstKey(NOTED),
     parse: getOptions,
     run: getWithExpiry,
   },
@@ -430,6 +445,7 @@ export const hashFieldTtlCommands: readonly CommandSpec[] = defineCommands("hash
     keys: ONE_KEY,
     keyUses: ["RW insert"],
     replies: ["integer"],
+    events: HSETEX,
     parse: setOptions,
     run: setWithExpiry,
   },
@@ -446,6 +462,7 @@ export const hashFieldTtlCommands: readonly CommandSpec[] = defineCommands("hash
     keys: ONE_KEY,
     keyUses: ["RW access delete"],
     replies: ["array"],
+    events: emits("hdel"),
     parse: (args) => onlyFields(args),
     run: (context, slot, args) =>
       eachField(context, slot, arg(args, 0), onlyFields(args), NIL, (hash, field) => {

@@ -2,6 +2,7 @@ import { latin1Bytes, type Slot } from "../../../base/index.ts";
 import { addDecimals, decimalText, parseDecimal, ZERO as ZERO_DECIMAL } from "../decimal.ts";
 import { defineCommands } from "../define.ts";
 import { err, NOT_AN_INTEGER, wrongArity } from "../errors.ts";
+import { emits } from "../events/rules.ts";
 import { exact, isInt64, parseInt64, parseShortInteger } from "../integer-text.ts";
 import { bulk, integer } from "../replies.ts";
 import { NONDETERMINISTIC_OUTPUT, UNORDERED } from "../tips.ts";
@@ -121,6 +122,7 @@ export const hashCommands: readonly CommandSpec[] = defineCommands("hash", [
     keys: ONE_KEY,
     keyUses: ["RW update"],
     replies: ["integer"],
+    events: emits("hset"),
     parse: requireFieldValuePairs("hset"),
     run: (context, slot, args) => integer(setFields(context, slot, args)),
   },
@@ -137,6 +139,7 @@ export const hashCommands: readonly CommandSpec[] = defineCommands("hash", [
     keys: ONE_KEY,
     keyUses: ["RW update"],
     replies: ["simple"],
+    events: emits("hset"),
     parse: requireFieldValuePairs("hmset"),
     run(context, slot, args) {
       setFields(context, slot, args);
@@ -156,6 +159,7 @@ export const hashCommands: readonly CommandSpec[] = defineCommands("hash", [
     keys: ONE_KEY,
     keyUses: ["RW insert"],
     replies: ["integer"],
+    events: emits("hset"),
     run(context, slot, args) {
       const hash = Hash.of(context, slot, arg(args, 0));
       if (hash.has(arg(args, 1))) return ZERO;
@@ -304,6 +308,7 @@ export const hashCommands: readonly CommandSpec[] = defineCommands("hash", [
     keys: ONE_KEY,
     keyUses: ["RW delete"],
     replies: ["integer"],
+    events: emits("hdel"),
     run: removeFields,
   },
   {
@@ -319,6 +324,7 @@ export const hashCommands: readonly CommandSpec[] = defineCommands("hash", [
     keys: ONE_KEY,
     keyUses: ["RW access update"],
     replies: ["integer"],
+    events: emits("hincrby"),
     parse: (args) => integerOf(arg(args, 2)),
     run: incrementBy,
   },
@@ -335,6 +341,7 @@ export const hashCommands: readonly CommandSpec[] = defineCommands("hash", [
     keys: ONE_KEY,
     keyUses: ["RW access update"],
     replies: ["bulk"],
+    events: emits("hincrbyfloat"),
     parse: (args) => decimalOf(arg(args, 2)),
     run: incrementByFloat,
   },

@@ -2,6 +2,7 @@ import { bytesEqual, EMPTY_BYTES, type Slot } from "../../../base/index.ts";
 import type { Tree } from "../../../storage/btree/index.ts";
 import { defineCommands } from "../define.ts";
 import { err } from "../errors.ts";
+import { emits } from "../events/rules.ts";
 import { word } from "../keywords.ts";
 import { array, bulk, integer } from "../replies.ts";
 import { type CommandContext, type CommandSpec, NIL, OK, ONE_KEY, type Reply, ZERO } from "../types.ts";
@@ -236,6 +237,7 @@ export const indexCommands: readonly CommandSpec[] = defineCommands("list", [
     keys: ONE_KEY,
     keyUses: ["RW delete"],
     replies: ["simple"],
+    events: emits("ltrim"),
     parse: (args) => [parseInteger(arg(args, 1)), parseInteger(arg(args, 2))],
     run: trim,
   },
@@ -254,6 +256,7 @@ export const indexCommands: readonly CommandSpec[] = defineCommands("list", [
     keys: ONE_KEY,
     keyUses: ["RW delete"],
     replies: ["integer"],
+    events: emits("lrem"),
     parse: (args) => parseInteger(arg(args, 1)),
     run: removeEqual,
   },
@@ -270,6 +273,7 @@ export const indexCommands: readonly CommandSpec[] = defineCommands("list", [
     keys: ONE_KEY,
     keyUses: ["RW update"],
     replies: ["simple"],
+    events: emits("lset"),
     run: setAt,
   },
   {
@@ -285,6 +289,7 @@ export const indexCommands: readonly CommandSpec[] = defineCommands("list", [
     keys: ONE_KEY,
     keyUses: ["RW insert"],
     replies: ["integer"],
+    events: emits("linsert"),
     parse: insertOptions,
     run: insertBeside,
   },

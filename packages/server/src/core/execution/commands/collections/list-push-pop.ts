@@ -1,6 +1,8 @@
 import { bytesEqual, EMPTY_BYTES, type Slot } from "../../../base/index.ts";
 import { defineCommands } from "../define.ts";
 import { err } from "../errors.ts";
+import { LMOVE, LMPOP, RPOPLPUSH } from "../events/collection-rules.ts";
+import { emits } from "../events/rules.ts";
 import { word } from "../keywords.ts";
 import { array, bulk, integer } from "../replies.ts";
 import {
@@ -189,6 +191,7 @@ export const pushPopCommands: readonly CommandSpec[] = defineCommands("list", [
     keys: ONE_KEY,
     keyUses: ["RW insert"],
     replies: ["integer"],
+    events: emits("lpush"),
     run: push("left", false),
   },
   {
@@ -204,6 +207,7 @@ export const pushPopCommands: readonly CommandSpec[] = defineCommands("list", [
     keys: ONE_KEY,
     keyUses: ["RW insert"],
     replies: ["integer"],
+    events: emits("rpush"),
     run: push("right", false),
   },
   {
@@ -219,6 +223,7 @@ export const pushPopCommands: readonly CommandSpec[] = defineCommands("list", [
     keys: ONE_KEY,
     keyUses: ["RW insert"],
     replies: ["integer"],
+    events: emits("lpush"),
     run: push("left", true),
   },
   {
@@ -234,6 +239,7 @@ export const pushPopCommands: readonly CommandSpec[] = defineCommands("list", [
     keys: ONE_KEY,
     keyUses: ["RW insert"],
     replies: ["integer"],
+    events: emits("rpush"),
     run: push("right", true),
   },
   {
@@ -249,6 +255,7 @@ export const pushPopCommands: readonly CommandSpec[] = defineCommands("list", [
     keys: ONE_KEY,
     keyUses: ["RW access delete"],
     replies: ["bulk", "nil", "array", "nilArray"],
+    events: emits("lpop"),
     isReplySelfContained: true,
     parse: popCount,
     run: pop("left"),
@@ -266,6 +273,7 @@ export const pushPopCommands: readonly CommandSpec[] = defineCommands("list", [
     keys: ONE_KEY,
     keyUses: ["RW access delete"],
     replies: ["bulk", "nil", "array", "nilArray"],
+    events: emits("rpop"),
     isReplySelfContained: true,
     parse: popCount,
     run: pop("right"),
@@ -282,6 +290,7 @@ export const pushPopCommands: readonly CommandSpec[] = defineCommands("list", [
     flags: ["write"],
     keyUses: ["RW access delete"],
     replies: ["array", "nilArray"],
+    events: LMPOP,
     parse: (args) => parseMultiPop(args, 0),
     ...numkeysLayout(0),
     run: (context, slot, args) => popFromMany(context, slot, parseMultiPop(args, 0)),
@@ -299,6 +308,7 @@ export const pushPopCommands: readonly CommandSpec[] = defineCommands("list", [
     keys: TWO_KEYS,
     keyUses: ["RW access delete", "RW insert"],
     replies: ["bulk", "nil"],
+    events: LMOVE,
     isReplySelfContained: true,
     parse: moveOf,
     run: (context, slot, args) => moveElement(context, slot, moveOf(args)),
@@ -316,6 +326,7 @@ export const pushPopCommands: readonly CommandSpec[] = defineCommands("list", [
     keys: TWO_KEYS,
     keyUses: ["RW access delete", "RW insert"],
     replies: ["bulk", "nil"],
+    events: RPOPLPUSH,
     isReplySelfContained: true,
     run: (context, slot, args) => moveElement(context, slot, popAndPush(args)),
   },

@@ -1,6 +1,8 @@
 import { bytesEqual, EMPTY_BYTES, type Slot } from "../../../base/index.ts";
 import { ElementBatch, forEachMerged, missPage, type Tree } from "../../../storage/btree/index.ts";
 import { defineCommands } from "../define.ts";
+import { SMOVE } from "../events/collection-rules.ts";
+import { emits, stores } from "../events/rules.ts";
 import { array, integer } from "../replies.ts";
 import { slotFor } from "../slots.ts";
 import { NONDETERMINISTIC_OUTPUT, UNORDERED } from "../tips.ts";
@@ -89,7 +91,7 @@ function move(context: CommandContext, slot: Slot, args: Args): Reply {
   if (bytesEqual(from, to)) return ONE;
   set.tree.remove();
   const other = new Collection(context, slot, to, SET, target);
-  addMember(other, member);
+  if (addMember(other, member)) other.note("sadd");
   saveAll([set, other]);
   return ONE;
 }
@@ -224,6 +226,7 @@ export const setCommands: readonly CommandSpec[] = defineCommands("set", [
     keys: ONE_KEY,
     keyUses: ["RW insert"],
     replies: ["integer"],
+    events: emits("sadd"),
     run: add,
   },
   {
@@ -239,6 +242,7 @@ export const setCommands: readonly CommandSpec[] = defineCommands("set", [
     keys: ONE_KEY,
     keyUses: ["RW delete"],
     replies: ["integer"],
+    events: emits("srem"),
     run: remove,
   },
   {
@@ -316,6 +320,7 @@ export const setCommands: readonly CommandSpec[] = defineCommands("set", [
     keys: TWO_KEYS,
     keyUses: ["RW access delete", "RW insert"],
     replies: ["integer"],
+    events: SMOVE,
     run: move,
   },
   {
@@ -331,6 +336,7 @@ export const setCommands: readonly CommandSpec[] = defineCommands("set", [
     keys: ONE_KEY,
     keyUses: ["RW access delete"],
     replies: ["bulk", "nil", "set"],
+    events: emits("spop"),
     tips: [NONDETERMINISTIC_OUTPUT],
     parse: popCount,
     run: pop,
@@ -433,6 +439,7 @@ export const setCommands: readonly CommandSpec[] = defineCommands("set", [
     keys: ALL_KEYS,
     keyUses: ["OW update", "RO access"],
     replies: ["integer"],
+    events: stores("sunionstore"),
     run: combineAndStore("union"),
   },
   {
@@ -448,6 +455,7 @@ export const setCommands: readonly CommandSpec[] = defineCommands("set", [
     keys: ALL_KEYS,
     keyUses: ["RW update", "RO access"],
     replies: ["integer"],
+    events: stores("sinterstore"),
     run: combineAndStore("inter"),
   },
   {
@@ -463,6 +471,7 @@ export const setCommands: readonly CommandSpec[] = defineCommands("set", [
     keys: ALL_KEYS,
     keyUses: ["OW update", "RO access"],
     replies: ["integer"],
+    events: stores("sdiffstore"),
     run: combineAndStore("diff"),
   },
   {

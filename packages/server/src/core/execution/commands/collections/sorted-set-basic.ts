@@ -1,6 +1,8 @@
 import type { Slot } from "../../../base/index.ts";
 import { defineCommands } from "../define.ts";
 import { err, SYNTAX_ERROR } from "../errors.ts";
+import { ZADD } from "../events/collection-rules.ts";
+import { emits } from "../events/rules.ts";
 import { word } from "../keywords.ts";
 import { array, bulk, integer } from "../replies.ts";
 import { NONDETERMINISTIC_OUTPUT } from "../tips.ts";
@@ -231,6 +233,7 @@ export const basicCommands: readonly CommandSpec[] = defineCommands("sorted-set"
     keys: ONE_KEY,
     keyUses: ["RW update"],
     replies: ["integer", "double", "nil"],
+    events: ZADD,
     parse: addOptions,
     run: add,
   },
@@ -247,6 +250,7 @@ export const basicCommands: readonly CommandSpec[] = defineCommands("sorted-set"
     keys: ONE_KEY,
     keyUses: ["RW access update"],
     replies: ["double"],
+    events: emits("zincr"),
     parse: (args) => parseScore(arg(args, 1)),
     run: incrementBy,
   },
@@ -263,6 +267,7 @@ export const basicCommands: readonly CommandSpec[] = defineCommands("sorted-set"
     keys: ONE_KEY,
     keyUses: ["RW delete"],
     replies: ["integer"],
+    events: emits("zrem"),
     run: remove,
   },
   {

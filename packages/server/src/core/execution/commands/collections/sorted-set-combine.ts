@@ -3,6 +3,7 @@ import { ElementBatch, forEachMerged, missPage, NO_STORE, type Tree, TreeValue }
 import { RowKind } from "../../../storage/store/index.ts";
 import { defineCommands } from "../define.ts";
 import { err, NOT_AN_INTEGER } from "../errors.ts";
+import { stores } from "../events/rules.ts";
 import { word } from "../keywords.ts";
 import { array, integer } from "../replies.ts";
 import { slotFor } from "../slots.ts";
@@ -272,6 +273,7 @@ export const combineCommands: readonly CommandSpec[] = defineCommands("sorted-se
     flags: ["write", "denyoom"],
     keyUses: ["OW update", "RO access"],
     replies: ["integer"],
+    events: stores("zunionstore"),
     ...numkeysLayout(1, true),
     parse: (args) => combination("zunionstore", "union", args, 1),
     run: combineAndStore("zunionstore", "union"),
@@ -288,6 +290,7 @@ export const combineCommands: readonly CommandSpec[] = defineCommands("sorted-se
     flags: ["write", "denyoom"],
     keyUses: ["OW update", "RO access"],
     replies: ["integer"],
+    events: stores("zinterstore"),
     ...numkeysLayout(1, true),
     parse: (args) => combination("zinterstore", "inter", args, 1),
     run: combineAndStore("zinterstore", "inter"),
@@ -304,6 +307,7 @@ export const combineCommands: readonly CommandSpec[] = defineCommands("sorted-se
     flags: ["write", "denyoom"],
     keyUses: ["OW update", "RO access"],
     replies: ["integer"],
+    events: stores("zdiffstore"),
     ...numkeysLayout(1, true),
     parse: (args) => combination("zdiffstore", "diff", args, 1),
     run: combineAndStore("zdiffstore", "diff"),

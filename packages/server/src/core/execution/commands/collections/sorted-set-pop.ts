@@ -1,6 +1,8 @@
 import type { Slot } from "../../../base/index.ts";
 import { defineCommands } from "../define.ts";
 import { err } from "../errors.ts";
+import { ZMPOP } from "../events/collection-rules.ts";
+import { emits } from "../events/rules.ts";
 import { word } from "../keywords.ts";
 import { array, bulk } from "../replies.ts";
 import { type CommandContext, type CommandSpec, type Handler, NIL_ARRAY, ONE_KEY, type Reply } from "../types.ts";
@@ -93,6 +95,7 @@ export const popCommands: readonly CommandSpec[] = defineCommands("sorted-set", 
     keys: ONE_KEY,
     keyUses: ["RW access delete"],
     replies: ["array", "pairs"],
+    events: emits("zpopmin"),
     parse: popCount,
     run: pop(false),
   },
@@ -109,6 +112,7 @@ export const popCommands: readonly CommandSpec[] = defineCommands("sorted-set", 
     keys: ONE_KEY,
     keyUses: ["RW access delete"],
     replies: ["array", "pairs"],
+    events: emits("zpopmax"),
     parse: popCount,
     run: pop(true),
   },
@@ -124,6 +128,7 @@ export const popCommands: readonly CommandSpec[] = defineCommands("sorted-set", 
     flags: ["write"],
     keyUses: ["RW access delete"],
     replies: ["array", "nilArray"],
+    events: ZMPOP,
     parse: (args) => parseMultiPop(args, 0),
     ...numkeysLayout(0),
     run: (context, slot, args) => popFromMany(context, slot, parseMultiPop(args, 0)),

@@ -2,6 +2,7 @@ import { EMPTY_BYTES, type Level, type Slot } from "../../../base/index.ts";
 import { type Cursor, ElementBatch } from "../../../storage/btree/index.ts";
 import { defineCommands, type ShardCommand } from "../define.ts";
 import { err } from "../errors.ts";
+import { emits, stores } from "../events/rules.ts";
 import { isWord } from "../keywords.ts";
 import { integer } from "../replies.ts";
 import { type CommandContext, type CommandSpec, type Handler, ONE_KEY, type Reply, TWO_KEYS, ZERO } from "../types.ts";
@@ -339,6 +340,7 @@ export const rangeCommands: readonly CommandSpec[] = defineCommands("sorted-set"
     keys: TWO_KEYS,
     keyUses: ["OW update", "RO access"],
     replies: ["integer"],
+    events: stores("zrangestore"),
     parse: (args) => rangeOf(args.slice(2), { ...GENERIC, withScores: false }),
     run: storeRange,
   },
@@ -387,6 +389,7 @@ export const rangeCommands: readonly CommandSpec[] = defineCommands("sorted-set"
     keys: ONE_KEY,
     keyUses: ["RW delete"],
     replies: ["integer"],
+    events: emits("zremrangebyrank"),
     parse: parseBounds("rank"),
     run: removeHandler("rank"),
   },
@@ -403,6 +406,7 @@ export const rangeCommands: readonly CommandSpec[] = defineCommands("sorted-set"
     keys: ONE_KEY,
     keyUses: ["RW delete"],
     replies: ["integer"],
+    events: emits("zremrangebyscore"),
     parse: parseBounds("score"),
     run: removeHandler("score"),
   },
@@ -419,6 +423,7 @@ export const rangeCommands: readonly CommandSpec[] = defineCommands("sorted-set"
     keys: ONE_KEY,
     keyUses: ["RW delete"],
     replies: ["integer"],
+    events: emits("zremrangebylex"),
     parse: parseBounds("member"),
     run: removeHandler("member"),
   },

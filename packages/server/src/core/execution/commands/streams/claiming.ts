@@ -4,6 +4,7 @@ import { ReplyError, ReplyItems } from "../collections/collection.ts";
 import { parseIntegerAtLeast } from "../collections/members.ts";
 import { defineCommands } from "../define.ts";
 import { err, quoted, SYNTAX_ERROR } from "../errors.ts";
+import { NOTED, readsFirstKey } from "../events/rules.ts";
 import { word } from "../keywords.ts";
 import { array } from "../replies.ts";
 import { NONDETERMINISTIC_OUTPUT } from "../tips.ts";
@@ -227,6 +228,7 @@ export const claimingCommands: readonly CommandSpec[] = defineCommands("stream",
     keys: ONE_KEY,
     keyUses: ["RW update"],
     replies: ["array"],
+    events: readsFirstKey(NOTED),
     tips: [NONDETERMINISTIC_OUTPUT],
     run: claim,
   },
@@ -245,6 +247,7 @@ export const claimingCommands: readonly CommandSpec[] = defineCommands("stream",
     keys: ONE_KEY,
     keyUses: ["RW delete"],
     replies: ["array"],
+    events: readsFirstKey(NOTED),
     tips: [NONDETERMINISTIC_OUTPUT],
     parse: autoClaimOptions,
     run: autoClaim,

@@ -4,6 +4,7 @@ import { ReplyError } from "../collections/collection.ts";
 import { parseInteger, parseIntegerAtLeast } from "../collections/members.ts";
 import { defineCommand, helpCommand } from "../define.ts";
 import { err, errorReply, quoted, wrongForm } from "../errors.ts";
+import { emits, NOTED } from "../events/rules.ts";
 import { word } from "../keywords.ts";
 import { integer } from "../replies.ts";
 import { type CommandSpec, type Handler, OK, ONE, type Reply, SUBCOMMAND_KEY, ZERO } from "../types.ts";
@@ -100,8 +101,9 @@ const createConsumer: RunInGroup = (stream, group, args, nowMs) => {
   return ONE;
 };
 
-const deleteConsumer: RunInGroup = (_stream, group, args) => {
+const deleteConsumer: RunInGroup = (stream, group, args) => {
   const consumer = group.consumer(arg(args, 3));
+  if (consumer !== undefined) stream.value.note("xgroup-delconsumer");
   return consumer === undefined ? ZERO : integer(group.deleteConsumer(consumer));
 };
 
@@ -126,6 +128,7 @@ export const groupContainer: CommandSpec = defineCommand("stream", {
       keys: SUBCOMMAND_KEY,
       keyUses: ["RW insert"],
       replies: ["simple"],
+      events: emits("xgroup-create"),
       parse: (args) => groupOptions(args, true),
       run: create,
     },
@@ -142,6 +145,7 @@ export const groupContainer: CommandSpec = defineCommand("stream", {
       keys: SUBCOMMAND_KEY,
       keyUses: ["RW insert"],
       replies: ["integer"],
+      events: NOTED,
       run: inGroup(createConsumer),
     },
     {
@@ -157,6 +161,7 @@ export const groupContainer: CommandSpec = defineCommand("stream", {
       keys: SUBCOMMAND_KEY,
       keyUses: ["RW delete"],
       replies: ["integer"],
+      events: NOTED,
       run: inGroup(deleteConsumer),
     },
     {
@@ -172,6 +177,7 @@ export const groupContainer: CommandSpec = defineCommand("stream", {
       keys: SUBCOMMAND_KEY,
       keyUses: ["RW delete"],
       replies: ["integer"],
+      events: emits("xgroup-destroy"),
       run: destroy,
     },
     {
@@ -187,6 +193,7 @@ export const groupContainer: CommandSpec = defineCommand("stream", {
       keys: SUBCOMMAND_KEY,
       keyUses: ["RW update"],
       replies: ["simple"],
+      events: emits("xgroup-setid"),
       parse: (args) => groupOptions(args, false),
       run: inGroup(setId),
     },

@@ -4,6 +4,7 @@ import { ReplyError, saveAll } from "../collections/collection.ts";
 import { packer } from "../collections/packer.ts";
 import { defineCommands } from "../define.ts";
 import { err, errorReply, quoted } from "../errors.ts";
+import { NO_EVENTS, NOTED, readsFirstKey } from "../events/rules.ts";
 import { integer } from "../replies.ts";
 import { type CommandContext, type CommandSpec, ONE_KEY, type Reply, ZERO } from "../types.ts";
 import { BATCH_ENTRIES_MAX, Batch } from "./batch.ts";
@@ -170,6 +171,7 @@ export const groupReadingCommands: readonly CommandSpec[] = defineCommands("stre
     flags: ["write", "blocking"],
     keyUses: ["RO access"],
     replies: ["named", "nilArray"],
+    events: NOTED,
     ...streamReadHooks(true),
     run: readGroup,
   },
@@ -186,6 +188,7 @@ export const groupReadingCommands: readonly CommandSpec[] = defineCommands("stre
     keys: ONE_KEY,
     keyUses: ["RW update"],
     replies: ["integer"],
+    events: readsFirstKey(NO_EVENTS),
     run: acknowledge,
   },
 ]);

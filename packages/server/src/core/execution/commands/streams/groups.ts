@@ -199,6 +199,7 @@ export class Group {
   createConsumer(stream: Stream, given: Uint8Array, nowMs: number): Consumer {
     const consumer = { name: given, number: stream.nextNumber, seenMs: nowMs, activeMs: 0 };
     stream.nextNumber += 1;
+    stream.value.note("xgroup-createconsumer");
     this.saveConsumer(consumer);
     set(this.#tree, inGroup(this.number, Part.names, consumer.number), given);
     return consumer;

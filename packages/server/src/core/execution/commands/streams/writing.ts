@@ -4,6 +4,7 @@ import { ReplyError } from "../collections/collection.ts";
 import { parseInteger, parseIntegerAtLeast } from "../collections/members.ts";
 import { defineCommands } from "../define.ts";
 import { err, SYNTAX_ERROR, wrongArity } from "../errors.ts";
+import { emits } from "../events/rules.ts";
 import { word } from "../keywords.ts";
 import { integer } from "../replies.ts";
 import { NONDETERMINISTIC_OUTPUT } from "../tips.ts";
@@ -60,7 +61,7 @@ const add: Handler = (context, slot, args) => {
   if (mustExist && stream.value.row === null) return NIL;
   const id = idFor(stream, given, context.nowMs);
   stream.append(id, encodeFields(fields));
-  if (trimming !== undefined) trim(stream, trimming);
+  if (trimming !== undefined && trim(stream, trimming) > 0) stream.value.note("xtrim");
   stream.save();
   return idReply(id);
 };
@@ -153,6 +154,7 @@ export const writingCommands: readonly CommandSpec[] = defineCommands("stream", 
     keys: ONE_KEY,
     keyUses: ["RW update"],
     replies: ["bulk", "nil"],
+    events: emits("xadd"),
     tips: [NONDETERMINISTIC_OUTPUT],
     isReplySelfContained: true,
     parse: addOptions,
@@ -171,6 +173,7 @@ export const writingCommands: readonly CommandSpec[] = defineCommands("stream", 
     keys: ONE_KEY,
     keyUses: ["RW delete"],
     replies: ["integer"],
+    events: emits("xtrim"),
     tips: [NONDETERMINISTIC_OUTPUT],
     parse: (args) => trimOptions(args, false),
     run: trimNow,
@@ -188,6 +191,7 @@ export const writingCommands: readonly CommandSpec[] = defineCommands("stream", 
     keys: ONE_KEY,
     keyUses: ["RW delete"],
     replies: ["integer"],
+    events: emits("xdel"),
     run: remove,
   },
   {
@@ -203,6 +207,7 @@ export const writingCommands: readonly CommandSpec[] = defineCommands("stream", 
     keys: ONE_KEY,
     keyUses: ["RW update"],
     replies: ["simple"],
+    events: emits("xsetid"),
     parse: setIdOptions,
     run: setId,
   },
