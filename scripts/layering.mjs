@@ -21,7 +21,7 @@ const mayImport = {
   wal: ["env", "raft"],
   store: ["env"],
   btree: [],
-  commands: ["env", "store", "btree"],
+  commands: ["env", "store", "btree", "rdb"],
   acl: ["commands"],
   scripting: ["admission", "commands", "acl", "resp"],
   "state-machine": ["env", "admission", "raft", "wal", "store", "btree", "commands", "scripting"],

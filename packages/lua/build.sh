@@ -30,7 +30,7 @@ COUNTED=(lgc ltable lstring lobject lauxlib llex lparser lcode ldebug lzio ldump
   strbuf fpconv lua_cjson lua_cmsgpack lua_struct lua_bit)
 # ... and these have no long loop, or count for themselves.
 PLAIN=(lvm ldo lapi lfunc lmem ltm lopcodes lstate lmathlib)
-OURS=(runtime sha1 replies redis exports)
+OURS=(runtime sha1 replies redis library exports)
 # libc's loops, which runtime.c counts.
 WRAPPED=(memchr memcmp strlen strcoll strpbrk strtod strtoul)
 

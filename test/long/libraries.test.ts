@@ -20,6 +20,7 @@ import {
   type Run,
   run,
 } from "../harness/external-programs.ts";
+import { classPathOf } from "../harness/maven.ts";
 
 const here = (name: string): string => fileURLToPath(new URL(`../compat/libraries/${name}`, import.meta.url));
 const TIMEOUT = { timeout: 480_000 };
@@ -155,4 +156,14 @@ test("Java: Jedis and Spring Session", TIMEOUT, async ({ skip }) => {
   if (copied.code !== 0 && NO_MAVEN_CENTRAL.test(copied.output)) skip("not run: Maven Central is unreachable here");
   expect(copied, copied.output).toMatchObject({ code: 0 });
   await expectOkOnBoth("java", ["-cp", join(jars, "*"), here("java/Libraries.java")], 2);
+});
+
+test("Java: Redisson", TIMEOUT, async ({ skip }) => {
+  const args = ["-cp", await classPathOf(here("redisson/pom.xml"), skip), here("redisson/Uses.java")];
+  const { host, port } = await place(1);
+  expectAllOk(await run("java", [...args, host, port]), 11);
+  const several = await place(SHARDS);
+  expectAllOk(await run("java", [...args, several.host, several.port]), 11);
+  await empty(several);
+  expectAllOk(await run("java", [...args, "cluster", several.host, several.clusterPort]), 11);
 });

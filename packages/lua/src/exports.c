@@ -1,5 +1,7 @@
-/* What the host calls: `init` once, then for each script `load`, and `run` on the memory that `load` left. */
+/* What the host calls: `init` once, then for each script `load`, and `run` on the memory that `load` left.
+   For a function library these two are `load_library` and `run_function`. */
 #include "exchange.h"
+#include "library.h"
 #include "redis.h"
 #include "lauxlib.h"
 #include "lualib.h"
@@ -61,15 +63,20 @@ static void open_libraries(lua_State *L) {
   lua_settop(L, 0);
 }
 
+/* The first garbage collection of a run comes only when the heap is 10 times the present one. */
+static void postpone_collection(lua_State *L) {
+  lua_gc(L, LUA_GCSETPAUSE, 1000);
+  lua_gc(L, LUA_GCCOLLECT, 0);
+  lua_gc(L, LUA_GCSETPAUSE, 200);
+}
+
 void __wasm_call_ctors(void); /* Without this call wasm-ld wraps every export in constructors and exit(). */
 EXPORT(init) void init(void) {
   __wasm_call_ctors();
   lua_State *L = state = lua_newstate(lua_alloc, 0);
   open_libraries(L);
-  lua_pushcfunction(L, on_error);  /* Stays at 1; the script is at 2. */
-  lua_gc(L, LUA_GCSETPAUSE, 1000); /* The first collection of a run comes only when the heap is 10 times this one. */
-  lua_gc(L, LUA_GCCOLLECT, 0);
-  lua_gc(L, LUA_GCSETPAUSE, 200);
+  lua_pushcfunction(L, on_error);  /* Stays at 1; the script, or the array of functions, is at 2. */
+  postpone_collection(L);
   reserve(4096);
   buffer_room(&request, 1024);
   buffer_room(&output, 1024);
@@ -99,7 +106,33 @@ EXPORT(load) int load(int length, int skipped) {
   return failed;
 }
 
-static const char *set_global(const char *at, const char *global) {
+static int fail_to_load(const char *format, const char *detail) {
+  const char *text = lua_pushfstring(state, format, detail ? detail : "unknown error");
+  put_line('-', text, strlen(text));
+  finish();
+  return 1;
+}
+
+/* Like `load`, but it also runs the library's top level. On success the reply describes the registered functions. */
+EXPORT(load_library) int load_library(int length, int skipped) {
+  lua_State *L = state;
+  output.length = 0;
+  if (luaL_loadbuffer(L, (const char *)io.in + skipped, (size_t)(length - skipped), "@user_function"))
+    return fail_to_load("ERR Error compiling function: %s", lua_tostring(L, -1));
+  if (run_library(L)) {
+    if (!lua_istable(L, -1)) return fail_to_load("ERR Error registering functions: ERR %s", lua_tostring(L, -1));
+    lua_getfield(L, -1, "err");
+    return fail_to_load("ERR Error registering functions: %s", lua_tostring(L, -1));
+  }
+  lua_pushvalue(L, 2);
+  put_value(L);
+  postpone_collection(L);
+  finish();
+  return 0;
+}
+
+/* Pushes the list of strings at `at` as an array, and returns what lies behind it. */
+static const char *push_list(const char *at) {
   uint32_t count, length;
   memcpy(&count, at, 4);
   at += 4;
@@ -110,11 +143,10 @@ static const char *set_global(const char *at, const char *global) {
     lua_rawseti(state, -2, (int)i);
     at += 4 + length;
   }
-  lua_setglobal(state, global);
   return at;
 }
 
-static void put_error(lua_State *L) {
+static void put_error(lua_State *L, const char *name) {
   if (!lua_istable(L, -1)) { /* An error in the handler, or stack overflow inside it. */
     const char *text = lua_tostring(L, -1);
     lua_pushfstring(L, "ERR Error running script %s, %s", name, text ? text : "execution failure");
@@ -135,9 +167,26 @@ EXPORT(run) void run(uint32_t seed) {
   script_resp = 2;
   random_seed(seed);
   lua_enablereadonlytable(L, LUA_GLOBALSINDEX, 0);
-  set_global(set_global((const char *)io.in, "KEYS"), "ARGV");
+  push_list(push_list((const char *)io.in));
+  lua_setglobal(L, "ARGV");
+  lua_setglobal(L, "KEYS");
   lua_enablereadonlytable(L, LUA_GLOBALSINDEX, 1);
   output.length = 0;
-  if (lua_pcall(L, 0, 1, 1)) put_error(L); else put_value(L);
+  if (lua_pcall(L, 0, 1, 1)) put_error(L, name); else put_value(L);
+  finish();
+}
+
+/* Calls the function that was registered at `index`, counted from 0. Its keys and arguments lie in the exchange buffer. */
+EXPORT(run_function) void run_function(uint32_t seed, int index) {
+  lua_State *L = state;
+  io.checkpoint = INT32_MAX; /* The image has the checkpoint of the smaller budget for loading. */
+  script_resp = 2;
+  random_seed(seed);
+  lua_rawgeti(L, 2, index + 1);
+  lua_rawgeti(L, 3, FUNCTION_NAME);
+  lua_rawgeti(L, 3, FUNCTION_CALLBACK);
+  push_list(push_list((const char *)io.in));
+  output.length = 0;
+  if (lua_pcall(L, 2, 1, 1)) put_error(L, lua_tostring(L, 4)); else put_value(L);
   finish();
 }

@@ -12,7 +12,7 @@ IMPORT(call) extern int host_call(const char *request, int length, int resp);
 IMPORT(allowed) extern int host_allowed(const char *request, int length);
 IMPORT(log) extern void host_log(int level, const char *text, int length);
 
-static int raise(lua_State *L, const char *text) { push_error(L, text, strlen(text)); return lua_error(L); }
+int raise_error(lua_State *L, const char *text) { push_error(L, text, strlen(text)); return lua_error(L); }
 
 /* Writes the arguments as `request`; 0: an error is on the stack instead. */
 static int put_arguments(lua_State *L) {
@@ -56,13 +56,13 @@ static int redis_pcall(lua_State *L) { return command(L, 0); }
 static int redis_acl_check_cmd(lua_State *L) {
   if (!put_arguments(L)) return lua_error(L);
   int allowed = host_allowed(request.at, (int)request.length);
-  if (allowed < 0) return raise(L, "Invalid command passed to redis.acl_check_cmd()");
+  if (allowed < 0) return raise_error(L, "Invalid command passed to redis.acl_check_cmd()");
   lua_pushboolean(L, allowed);
   return 1;
 }
 
 static int redis_sha1hex(lua_State *L) {
-  if (lua_gettop(L) != 1) return raise(L, "wrong number of arguments");
+  if (lua_gettop(L) != 1) return raise_error(L, "wrong number of arguments");
   size_t length;
   char hex[41];
   const char *text = lua_tolstring(L, 1, &length);
@@ -91,25 +91,25 @@ static int redis_status_reply(lua_State *L) {
 }
 
 static int redis_setresp(lua_State *L) {
-  if (lua_gettop(L) != 1) return raise(L, "redis.setresp() requires one argument.");
+  if (lua_gettop(L) != 1) return raise_error(L, "redis.setresp() requires one argument.");
   int version = (int)lua_tonumber(L, 1);
-  if (version != 2 && version != 3) return raise(L, "RESP version must be 2 or 3.");
+  if (version != 2 && version != 3) return raise_error(L, "RESP version must be 2 or 3.");
   script_resp = version;
   return 0;
 }
 static int redis_set_repl(lua_State *L) { /* Replicas run the script themselves: nothing can be left out there. */
-  if (lua_gettop(L) != 1) return raise(L, "redis.set_repl() requires two arguments.");
+  if (lua_gettop(L) != 1) return raise_error(L, "redis.set_repl() requires two arguments.");
   if ((int)lua_tonumber(L, 1) & ~3)
-    return raise(L, "Invalid replication flags. Use REPL_AOF, REPL_REPLICA, REPL_ALL or REPL_NONE.");
+    return raise_error(L, "Invalid replication flags. Use REPL_AOF, REPL_REPLICA, REPL_ALL or REPL_NONE.");
   return 0;
 }
 
 static int redis_log(lua_State *L) {
   int count = lua_gettop(L);
-  if (count < 2) return raise(L, "redis.log() requires two arguments or more.");
-  if (!lua_isnumber(L, 1)) return raise(L, "First argument must be a number (log level).");
+  if (count < 2) return raise_error(L, "redis.log() requires two arguments or more.");
+  if (!lua_isnumber(L, 1)) return raise_error(L, "First argument must be a number (log level).");
   int level = (int)lua_tonumber(L, 1);
-  if (level < 0 || level > 3) return raise(L, "Invalid debug level.");
+  if (level < 0 || level > 3) return raise_error(L, "Invalid debug level.");
   request.length = 0;
   for (int i = 2; i <= count; i++) {
     size_t length;
@@ -168,7 +168,7 @@ void open_redis(lua_State *L) {
     { "replicate_commands", answers_true }, { "breakpoint", answers_false }, { "debug", answers_nothing }, { 0, 0 } };
   static const struct { const char *name; int value; } numbers[] = { { "LOG_DEBUG", 0 }, { "LOG_VERBOSE", 1 },
     { "LOG_NOTICE", 2 }, { "LOG_WARNING", 3 }, { "REPL_NONE", 0 }, { "REPL_AOF", 1 }, { "REPL_SLAVE", 2 },
-    { "REPL_REPLICA", 2 }, { "REPL_ALL", 3 }, { "REDIS_VERSION_NUM", 0x070200 } };
+    { "REPL_REPLICA", 2 }, { "REPL_ALL", 3 }, { "REDIS_VERSION_NUM", 0x070200 }, { "VALKEY_VERSION_NUM", 0x090000 } };
   lua_newtable(L);
   luaL_register(L, NULL, functions);
   for (size_t i = 0; i < sizeof numbers / sizeof *numbers; i++) {
@@ -176,7 +176,11 @@ void open_redis(lua_State *L) {
     lua_setfield(L, -2, numbers[i].name);
   }
   lua_pushliteral(L, "7.2.0"); lua_setfield(L, -2, "REDIS_VERSION");
+  lua_pushliteral(L, "9.0.0"); lua_setfield(L, -2, "VALKEY_VERSION");
+  lua_pushliteral(L, "sherd"); lua_setfield(L, -2, "SERVER_NAME");
+  lua_pushvalue(L, -1);
   lua_setglobal(L, "redis");
+  lua_setglobal(L, "server");
   lua_register(L, "pcall", lua_pcall_with_text);
   lua_getglobal(L, "math");
   lua_pushcfunction(L, math_random); lua_setfield(L, -2, "random");

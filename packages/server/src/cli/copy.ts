@@ -71,14 +71,16 @@ async function copyStore(source: Store, target: Store, existing: Existing): Prom
     progress.stop();
   }
   const scripts = await data.storeScripts(target, await data.readScripts(source));
+  const functions = await data.storeFunctions(target, await data.readFunctions(source), existing === "replace");
   const { written } = writer;
   let report = `copied ${data.countOfKeys(written.stored)} ${data.pace(written.stored + written.existing, startedMs)}\n`;
-  report += data.describeScripts(scripts) + data.describeWritten(written);
+  report += data.describeScripts(scripts) + data.describeFunctions(functions) + data.describeWritten(written);
   const others = databases.map(([database]) => database).filter((database) => !selected.has(database));
   if (others.length > 0)
     report += `--from names database ${only}; other databases with keys were not copied: ${others.join(", ")}\n`;
   process.stdout.write(report);
-  return data.isComplete(written) ? EXIT.ok : EXIT.no;
+  const differs = existing === "compare" && (functions.differing?.length ?? 0) > 0;
+  return data.isComplete(written) && !differs ? EXIT.ok : EXIT.no;
 }
 
 /**

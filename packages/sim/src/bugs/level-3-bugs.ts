@@ -2,6 +2,7 @@ import { LARGE_REQUEST_LIMITS, LEVEL_2 } from "sherd/core/base";
 import type { CommandContext } from "sherd/core/execution/commands";
 import { replaceMethods, type Sabotage } from "../node/index.ts";
 import type { Bug } from "./bug.ts";
+import { functionBugs } from "./function-bugs.ts";
 import { inSpaces } from "./store-bugs.ts";
 
 /** Runs the named commands with a context in which `change` overrides some members. */
@@ -71,4 +72,5 @@ export const level3Bugs: readonly Bug[] = [
     startsNew: true,
     foundBySeed: 2n,
   },
+  ...functionBugs,
 ];

@@ -72,7 +72,8 @@ export function* sendOne(
   return result as Result;
 }
 
-function resultOf(options: WorkloadOptions, request: Request, received: readonly Received[]): Result {
+/** Throws a `Violation` for an error that is not documented. */
+export function resultOf(options: WorkloadOptions, request: Request, received: readonly Received[]): Result {
   const last = received[request.length - 1];
   if (last === undefined) return { outcome: "unknown" };
   const replies = received.map(({ reply }) => reply);

@@ -1,6 +1,7 @@
 import type { Argv } from "../checkers/model/index.ts";
 import type { Random } from "../world/index.ts";
 import { BANK_DATABASES, Bank } from "./bank.ts";
+import { Deployments } from "./deployments.ts";
 import type { Program, WorkloadOptions } from "./exchange.ts";
 import { expiringPair } from "./expiring-pairs.ts";
 import { ListAppend, type Session } from "./list-append.ts";
@@ -8,6 +9,8 @@ import { ListAppend, type Session } from "./list-append.ts";
 const LIST_DATABASE = 11;
 const LIST_CLIENTS = 3;
 const BANK_CLIENTS = 2;
+/** A change of functions locks all shards, which hides the races of the other workloads if it happens often. */
+const DEPLOY_PROBABILITY = 0.1;
 const WATCH_PROBABILITY = 0.25;
 
 export interface TransactionClient {
@@ -42,6 +45,7 @@ export class TransactionWorkloads {
     };
     const session: Session = { key: `session:${random.below(100)}`, id: undefined, sequence: 0 };
     let pairs = 0;
+    const deployments = new Deployments(options);
     this.#lists = lists;
     this.#bank = bank;
     this.clients = [
@@ -60,6 +64,10 @@ export class TransactionWorkloads {
         pairs += 1;
         return expiringPair(options, own, `pair:${pairs}`);
       }),
+      client("functions", setupOf(LIST_DATABASE), (_name, own) =>
+        own.chance(DEPLOY_PROBABILITY) ? deployments.change(own) : deployments.call(own),
+      ),
+      client("callers", setupOf(LIST_DATABASE), (_name, own) => deployments.call(own)),
     ];
   }
 

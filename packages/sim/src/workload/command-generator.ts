@@ -161,6 +161,8 @@ const ARGUMENTS: Readonly<Record<string, Arguments>> = {
   evalsha_ro: (draw) => [scriptName(draw.script()), ...draw.scripted()],
   expire: (draw) => [draw.key(), draw.seconds(), ...draw.maybe(...CONDITIONS)],
   expireat: (draw) => [draw.key(), draw.date(), ...draw.maybe(...CONDITIONS)],
+  fcall: (draw) => [`f${draw.below(SCRIPTS.length)}`, ...draw.scripted()],
+  fcall_ro: (draw) => [draw.one("f0", "f0", "f1"), ...draw.scripted()],
   getbit: (draw) => [draw.key(), draw.offset()],
   getex: (draw) => [draw.key(), ...draw.maybe(["persist"], ["px", draw.ms()])],
   getrange: fromTo,
@@ -201,7 +203,7 @@ const familyOf: ReadonlyMap<string, string> = new Map(
 /** Names of all commands that run on a shard. */
 export const COMMANDS: readonly string[] = onShards.map(({ name }) => name);
 const CALLED: ReadonlySet<string> = new Set(
-  onShards.filter(({ flags }) => !flags.includes("noscript")).map(({ name }) => name),
+  onShards.filter(({ flags, blocks }) => !flags.includes("noscript") || blocks !== undefined).map(({ name }) => name),
 );
 
 /** The commands that apply to all data types. */

@@ -4,6 +4,7 @@ import { type Random, Violation, type World } from "../world/index.ts";
 import { Caller } from "./caller.ts";
 import { CommandGenerator, type Vocabulary } from "./command-generator.ts";
 import type { Recorder } from "./recorder.ts";
+import { libraryOf } from "./scripts.ts";
 
 const TOGETHER_MAX = 4;
 const TRANSACTION_PROBABILITY = 0.15;
@@ -59,6 +60,10 @@ export class Fuzzer extends Caller {
     });
     if (this.random.chance(SCRIPT_PROBABILITY)) {
       return [...commands, this.random.chance(0.2) ? ["script", "flush"] : ["script", "load", draw.script()]];
+    }
+    if (this.#vocabulary.commands.includes("fcall") && this.random.chance(SCRIPT_PROBABILITY)) {
+      const call = draw.command("fcall") as [string, ...string[]];
+      return [...commands, ["function", "load", "replace", libraryOf(draw.below(3))], call];
     }
     if (!this.random.chance(TRANSACTION_PROBABILITY)) return commands;
     return [["watch", draw.key()], ["multi"], ...commands, ...this.#chooseForKeyspace(), ["exec"]];

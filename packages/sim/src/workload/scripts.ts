@@ -14,3 +14,14 @@ export const SCRIPTS: readonly string[] = [
 ];
 
 export const scriptName = (text: string): string => createHash("sha1").update(text, "latin1").digest("hex");
+
+/**
+ * The same scripts as the functions `f0`, `f1` and so on of one library. Each also returns a counter of the library,
+ * which shows whether a replica has kept anything from an earlier call. The first one may be called with FCALL_RO.
+ */
+export const libraryOf = (edition: number): string =>
+  `#!lua name=fuzzed\nlocal calls = ${edition}\n` +
+  SCRIPTS.map(
+    (text, at) => `server.register_function{function_name = 'f${at}', flags = {${at === 0 ? "'no-writes'" : ""}},
+  callback = function(KEYS, ARGV) calls = calls + 1 return {calls, (function() ${text} end)()} end}`,
+  ).join("\n");

@@ -17,6 +17,7 @@
  */
 export { databasesOf, totalKeys } from "./databases.ts";
 export { STANDARD } from "./file-errors.ts";
+export { describeFunctions, readFunctions, type StoredFunctions, storeFunctions } from "./functions.ts";
 export { readExport } from "./read-file.ts";
 export { readDatabase, readStore } from "./read-store.ts";
 export type { Sink } from "./record.ts";

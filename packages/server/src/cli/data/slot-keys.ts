@@ -1,22 +1,12 @@
 import { randomBytes } from "node:crypto";
 import { addressName, keySlot } from "@sherd/client";
-import { LEVEL_2_REQUEST_LIMITS } from "../../core/base/index.ts";
+import { hashTagOfSlot, LEVEL_2_REQUEST_LIMITS } from "../../core/base/index.ts";
 import type { Store } from "./store.ts";
 
 /* Key names that are made to fall into a given slot. */
 
-const tagOfSlot = new Map<number, Buffer>();
-let tagsTried = 0;
-
 /** A hash tag, with its braces, that selects the slot. */
-export function keyInSlot(slot: number): Buffer {
-  while (!tagOfSlot.has(slot)) {
-    const tag = Buffer.from(`{${(tagsTried++).toString(36)}}`);
-    const found = keySlot(tag);
-    if (!tagOfSlot.has(found)) tagOfSlot.set(found, tag);
-  }
-  return tagOfSlot.get(slot) as Buffer;
-}
+export const keyInSlot = (slot: number): Buffer => Buffer.from(hashTagOfSlot(slot));
 
 /**
  * One key for each server that must be asked about the whole keyspace. A single or forwarding server answers for all

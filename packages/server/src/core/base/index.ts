@@ -35,6 +35,7 @@ export { digitsOf, putDigits } from "./digits.ts";
 export { DurationHistogram } from "./duration-histogram.ts";
 export { type ErrorCode, errorCatalogue, SherdError } from "./errors.ts";
 export { Glob } from "./glob.ts";
+export { hashTagOfSlot } from "./hash-tags.ts";
 export * from "./ids.ts";
 export * from "./large-requests.ts";
 export { LEVEL_1, LEVEL_2, LEVEL_3, LEVEL_NEWEST, type Level } from "./level.ts";

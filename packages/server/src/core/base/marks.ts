@@ -26,6 +26,7 @@ export const MARKS = [
   "coordinator: batch cut",
   "coordinator: batch follows a shard's log time",
   "coordinator: cached row was wrong",
+  "coordinator: fetches the function libraries",
   "coordinator: leadership lost before the decision",
   "coordinator: locks all shards",
   "coordinator: locks before it fetches",

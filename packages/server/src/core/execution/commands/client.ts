@@ -19,6 +19,14 @@ export const clientCommand: CommandSpec = defineCommand("connection", {
       flags: ["noscript", "loading", "stale"],
     },
     {
+      name: "client|capa",
+      syntax: "CLIENT CAPA capability [capability ...]",
+      summary: "Accepts any capabilities. REDIRECT has no effect, because every node takes writes.",
+      since: "8.0.0",
+      arity: -3,
+      flags: ["noscript", "loading", "stale", "allow_busy"],
+    },
+    {
       name: "client|getname",
       syntax: "CLIENT GETNAME",
       summary: "Returns the name of the connection, or null if it has none.",

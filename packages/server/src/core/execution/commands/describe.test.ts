@@ -77,7 +77,8 @@ describe.skipIf(version === undefined)("as Redis", () => {
   test("arity, flags, keys and their use, categories and tips of every command and subcommand", async () => {
     const compared = allCommands
       .flatMap((spec) => [spec, ...(spec.subcommands ?? [])])
-      .filter(({ name }) => !Object.hasOwn(OURS, name));
+      // Redis has SENTINEL only when it runs as a sentinel.
+      .filter(({ name }) => !Object.hasOwn(OURS, name) && !name.startsWith("sentinel"));
     expect(compared.length).toBeGreaterThan(150);
     const others: string[] = [];
     for (const spec of compared) {

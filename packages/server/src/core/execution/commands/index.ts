@@ -50,10 +50,19 @@ export { COMMAND_EVENTS_BYTES_MAX, KeyEvents, runCommand } from "./events/record
 export { NO_EVENTS } from "./events/rules.ts";
 export type { EventRule, KeyEvent, Presence } from "./events/types.ts";
 export { FAMILIES, type Family, type FamilyName } from "./families.ts";
+export { functionDump, functionStats, functions, LIBRARY_NOT_FOUND, repetitionArgument } from "./functions.ts";
 export { INT64_TEXT_BYTES_MAX, parseInt64 } from "./integer-text.ts";
 export { word } from "./keywords.ts";
 export { levelOf } from "./level.ts";
 export * as level1 from "./level-1/index.ts";
+export {
+  FUNCTION_FLAGS,
+  Libraries,
+  type Library,
+  type LibraryFunction,
+  type LibraryStore,
+  NO_WRITES_FLAG,
+} from "./libraries.ts";
 export { monitorLine, ScriptCalls, scriptCallsOf, withScriptCalls } from "./monitor-lines.ts";
 export { movedReply } from "./moved-reply.ts";
 export { AsyncReply, type NodeHandler, type NodeHandlers } from "./node-handler.ts";

@@ -1,5 +1,13 @@
 import { defineCommands } from "./define.ts";
-import { ALL_SHARDS, ALL_SUCCEEDED, NONDETERMINISTIC_OUTPUT, SPECIAL_REQUEST, SUM, UNORDERED } from "./tips.ts";
+import {
+  ALL_SHARDS,
+  ALL_SUCCEEDED,
+  NONDETERMINISTIC_OUTPUT,
+  SPECIAL_REPLY,
+  SPECIAL_REQUEST,
+  SUM,
+  UNORDERED,
+} from "./tips.ts";
 import type { CommandSpec } from "./types.ts";
 
 /**
@@ -17,6 +25,17 @@ export const keyspaceCommands: readonly CommandSpec[] = [
       arity: -2,
       flags: ["readonly"],
       tips: [NONDETERMINISTIC_OUTPUT, SPECIAL_REQUEST],
+      waits: true,
+    },
+    {
+      name: "clusterscan",
+      syntax: "CLUSTERSCAN cursor [MATCH pattern] [COUNT count] [TYPE type] [SLOT slot]",
+      summary:
+        "Works like SCAN, but covers the whole cluster, or one slot, on both ports. Its cursors are not numbers.",
+      since: "9.1.0",
+      arity: -2,
+      flags: ["readonly"],
+      tips: [NONDETERMINISTIC_OUTPUT, SPECIAL_REQUEST, SPECIAL_REPLY],
       waits: true,
     },
     {

@@ -11,10 +11,7 @@ import {
 } from "./tips.ts";
 import type { CommandSpec } from "./types.ts";
 
-/**
- * The scripting commands other than those in `eval.ts`. Functions are not supported, and FCALL is an unknown command.
- * FUNCTION exists because clients list the functions, and their test suites flush them first.
- */
+/** The scripting commands other than those in `eval.ts`. */
 export const scriptingCommands: readonly CommandSpec[] = defineCommands("scripting", [
   {
     name: "script",
@@ -64,6 +61,15 @@ export const scriptingCommands: readonly CommandSpec[] = defineCommands("scripti
         tips: [ALL_NODES, ALL_SUCCEEDED],
         waits: true,
       },
+      {
+        name: "script|show",
+        syntax: "SCRIPT SHOW sha1",
+        summary: "Returns the text of a cached script.",
+        since: "8.0.0",
+        arity: 3,
+        flags: ["noscript", "stale"],
+        waits: true,
+      },
     ],
   },
   {
@@ -80,7 +86,7 @@ export const scriptingCommands: readonly CommandSpec[] = defineCommands("scripti
   {
     name: "function",
     syntax: "FUNCTION subcommand [argument ...]",
-    summary: "Exists for clients that ask about functions, which are not supported.",
+    summary: "Manages the cluster's function libraries. A change is atomic over all shards.",
     since: "7.0.0",
     arity: -2,
     flags: [],
@@ -88,26 +94,37 @@ export const scriptingCommands: readonly CommandSpec[] = defineCommands("scripti
       {
         name: "function|delete",
         syntax: "FUNCTION DELETE library-name",
-        summary: "Returns an error, because no function libraries exist.",
+        summary: "Deletes a library and its functions.",
         since: "7.0.0",
         arity: 3,
         flags: ["write", "noscript"],
         tips: [ALL_SHARDS, ALL_SUCCEEDED],
+        waits: true,
+      },
+      {
+        name: "function|dump",
+        syntax: "FUNCTION DUMP",
+        summary: "Returns all libraries in Redis' serialization format.",
+        since: "7.0.0",
+        arity: 2,
+        flags: ["noscript"],
+        waits: true,
       },
       {
         name: "function|flush",
         syntax: "FUNCTION FLUSH [ASYNC | SYNC]",
-        summary: "Has no effect, because no function libraries exist.",
+        summary: "Deletes all libraries.",
         since: "7.0.0",
         arity: -2,
         flags: ["write", "noscript"],
         tips: [ALL_SHARDS, ALL_SUCCEEDED],
+        waits: true,
       },
       helpCommand("function", "7.0.0"),
       {
         name: "function|kill",
         syntax: "FUNCTION KILL",
-        summary: "Reports that no function is running.",
+        summary: "Reports that no function is running. A function that runs for too long is stopped automatically.",
         since: "7.0.0",
         arity: 2,
         flags: ["noscript", "allow_busy"],
@@ -116,29 +133,42 @@ export const scriptingCommands: readonly CommandSpec[] = defineCommands("scripti
       {
         name: "function|list",
         syntax: "FUNCTION LIST [LIBRARYNAME pattern] [WITHCODE]",
-        summary: "Returns an empty list, because no function libraries exist.",
+        summary: "Lists the libraries and their functions.",
         since: "7.0.0",
         arity: -2,
         flags: ["noscript"],
         tips: [UNORDERED],
+        waits: true,
       },
       {
         name: "function|load",
         syntax: "FUNCTION LOAD [REPLACE] code",
-        summary: "Returns an error, because functions are not supported.",
+        summary: "Loads a Lua library and returns its name.",
         since: "7.0.0",
         arity: -3,
         flags: ["write", "denyoom", "noscript"],
         tips: [ALL_SHARDS, ALL_SUCCEEDED],
+        waits: true,
+      },
+      {
+        name: "function|restore",
+        syntax: "FUNCTION RESTORE serialized-value [FLUSH | APPEND | REPLACE]",
+        summary: "Loads the libraries that FUNCTION DUMP has returned, here or in Redis.",
+        since: "7.0.0",
+        arity: -3,
+        flags: ["write", "denyoom", "noscript"],
+        tips: [ALL_SHARDS, ALL_SUCCEEDED],
+        waits: true,
       },
       {
         name: "function|stats",
         syntax: "FUNCTION STATS",
-        summary: "Reports that no function is running and that there are no engines.",
+        summary: "Returns the numbers of libraries and functions.",
         since: "7.0.0",
         arity: 2,
         flags: ["noscript", "allow_busy"],
         tips: [NONDETERMINISTIC_OUTPUT, ALL_SHARDS, SPECIAL_REPLY],
+        waits: true,
       },
     ],
   },

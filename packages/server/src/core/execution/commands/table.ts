@@ -14,8 +14,9 @@ import { sortedSetCommands } from "./collections/sorted-set-commands.ts";
 import { connectionCommands } from "./connection.ts";
 import { counterCommands } from "./counter.ts";
 import { databaseCommands } from "./databases.ts";
-import { evalCommands, restrictedScripts, scripts } from "./eval.ts";
+import { evalCommands, restrictedFunctions, restrictedScripts, scripts } from "./eval.ts";
 import { expiryCommands } from "./expiry.ts";
+import { functions } from "./functions.ts";
 import { genericCommands } from "./generic.ts";
 import { inspectCommands } from "./inspect.ts";
 import { keyspaceCommands } from "./keyspace.ts";
@@ -25,6 +26,7 @@ import { type ObservingCommands, observingCommands } from "./observe.ts";
 import { operationsCommands } from "./operations.ts";
 import { pubsubCommands } from "./pubsub.ts";
 import { scriptingCommands } from "./scripting.ts";
+import { sentinelCommand } from "./sentinel.ts";
 import { serverCommands } from "./server.ts";
 import { sessionCommands } from "./sessions.ts";
 import { streamInternals } from "./streams/blocking.ts";
@@ -69,6 +71,7 @@ export const allCommands: readonly CommandSpec[] = [
   ...scriptingCommands,
   ...evalCommands,
   ...clusterCommands,
+  sentinelCommand,
 ].sort((left, right) => (left.name < right.name ? -1 : 1));
 
 /** The opcodes of the state machine's own log operations start here. */
@@ -86,9 +89,16 @@ const byOpcode: readonly (CommandSpec | undefined)[] = indexByOpcode();
 function indexByOpcode(): (CommandSpec | undefined)[] {
   const index: (CommandSpec | undefined)[] = [];
   const subcommands = allCommands.flatMap((spec) => spec.subcommands ?? []);
-  const internal = [transactions, scripts, restrictedScripts, streamInternals, wholeKeyspace, observing].flatMap(
-    (specs) => Object.values<CommandSpec>(specs),
-  );
+  const internal = [
+    transactions,
+    scripts,
+    restrictedScripts,
+    functions,
+    restrictedFunctions,
+    streamInternals,
+    wholeKeyspace,
+    observing,
+  ].flatMap((specs) => Object.values<CommandSpec>(specs));
   for (const spec of [...allCommands, ...subcommands, ...internal]) {
     if (spec.opcode === 0) continue;
     assert(

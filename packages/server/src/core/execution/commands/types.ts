@@ -4,6 +4,7 @@ import type { FoundKey, Row, RowHead, RowKind } from "../../storage/store/index.
 import type { TransactionCosts } from "./cost-types.ts";
 import type { EventRecorder, EventRule, Presence } from "./events/types.ts";
 import type { FamilyName } from "./families.ts";
+import type { Library, LibraryStore } from "./libraries.ts";
 import type { Reply } from "./reply-types.ts";
 
 export * from "./cost-types.ts";
@@ -241,10 +242,10 @@ export interface TransactionSlices {
 
 /** A script and its inputs. */
 export interface ScriptCall {
-  /** The source of the script or, if `bySha` is true, its SHA-1 in hex. */
+  /** The text of the script, its SHA-1 in hex, or the name of a function. */
   readonly script: Uint8Array;
-  readonly bySha: boolean;
-  /** True for EVAL_RO and EVALSHA_RO, whose scripts must not write. */
+  readonly source: "text" | "sha" | "function";
+  /** True for the _RO commands, whose scripts must not write. */
   readonly readOnly: boolean;
   readonly keys: readonly Uint8Array[];
   readonly args: readonly Uint8Array[];
@@ -258,10 +259,13 @@ export interface Scripts {
   run(context: CommandContext, slot: Slot, call: ScriptCall): Reply | typeof NOT_RESIDENT;
   /** Caches a script until `clear` is called. Returns its SHA-1, or a compilation error. */
   load(text: Uint8Array, level: Level): Reply;
-  has(sha: Uint8Array): boolean;
+  textOf(sha: Uint8Array): Uint8Array | undefined;
   /** Returns a batch of the scripts cached by `load`, each after its SHA-1. The batch starts after the given SHA-1. */
   list(after: Uint8Array | undefined): Reply;
   clear(): void;
+  readonly libraries: LibraryStore;
+  /** Runs the top level of a library to find its functions, and stores nothing. */
+  examineLibrary(context: CommandContext, code: Uint8Array): Library | Reply | typeof NOT_RESIDENT;
 }
 
 export type CommandFlag =

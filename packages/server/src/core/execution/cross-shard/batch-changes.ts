@@ -59,7 +59,8 @@ export function partsOf({ shards }: Pick<BatchDependencies, "shards">, batch: Ba
   const parts = new Map<GroupId, ShardPart>();
   for (const [group, { reads, repliedRequests, mayGrow, ...own }] of builders) {
     const scripts = batch.scripts.changesFor(group);
-    const changes = { ...own, scripts, flushes: rows.flushed, swaps: context.swaps };
+    const libraries = batch.libraries.updateFor(group);
+    const changes = { ...own, scripts, libraries, flushes: rows.flushed, swaps: context.swaps };
     const takesPart = batch.whole.isLocked || reads.length + scripts.length + own.replies.length > 0;
     if (takesPart) parts.set(group, { reads, changes, repliedRequests, mayGrow });
   }
@@ -73,6 +74,7 @@ export function partsOf({ shards }: Pick<BatchDependencies, "shards">, batch: Ba
 export function cacheWrites({ cache }: Pick<BatchDependencies, "cache">, batch: Batch): Map<GroupId, CachedKey[]> {
   const { rows, context } = batch;
   const byShard = new Map<GroupId, CachedKey[]>();
+  batch.libraries.commit();
   if (rows.flushed.length > 0 || context.swaps.length > 0) {
     cache.shrink(0);
     return byShard;

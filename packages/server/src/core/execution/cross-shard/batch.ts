@@ -4,6 +4,7 @@ import { type ErrorReply, err, errorReply, isWrite, NOT_RESIDENT, type Reply, re
 import { type Effect, type ScriptDependencies, ShardScripts } from "../scripting/index.ts";
 import type { CommandLimits } from "../state-machine/index.ts";
 import { BatchContext } from "./batch-context.ts";
+import { BatchLibraries, type LibraryCache } from "./batch-libraries.ts";
 import { BatchRows } from "./batch-rows.ts";
 import { BatchScripts, type ScriptTextCache } from "./batch-scripts.ts";
 import type { RowCache } from "./row-cache.ts";
@@ -45,6 +46,7 @@ export interface BatchDependencies {
   readonly shards: Shards;
   readonly cache: RowCache;
   readonly textCache: ScriptTextCache;
+  readonly libraryCache: LibraryCache;
   readonly cacheBytesMax: number;
   readonly limits: CommandLimits;
   readonly scripts: ScriptDependencies;
@@ -67,6 +69,7 @@ export class Batch {
   readonly rows: BatchRows;
   readonly whole: WholeKeyspace;
   readonly scripts: BatchScripts;
+  readonly libraries: BatchLibraries;
   readonly context: BatchContext;
   /** The requests. The batch may drop some from the end, which then belong to the next one. */
   readonly requests: BatchRequest[];
@@ -95,8 +98,9 @@ export class Batch {
     this.rows = new BatchRows(shared);
     this.whole = new WholeKeyspace(this.rows, deps.shards, this.#running);
     this.scripts = new BatchScripts({ ...shared, whole: this.whole });
+    this.libraries = new BatchLibraries({ ...shared, whole: this.whole });
     // To a script, the coordinator is a single shard that owns all slots.
-    this.#engine = new ShardScripts({ ...deps.scripts, shardOf: () => 0 as GroupId }, this.scripts);
+    this.#engine = new ShardScripts({ ...deps.scripts, shardOf: () => 0 as GroupId }, this.scripts, this.libraries);
     this.context = new BatchContext({ ...shared, rows: this.rows, whole: this.whole }, this.#engine);
   }
 

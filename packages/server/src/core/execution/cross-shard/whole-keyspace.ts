@@ -4,10 +4,12 @@ import type { LockReply } from "../state-machine/index.ts";
 import type { BatchRows } from "./batch-rows.ts";
 import type { RunningRequest, Shards } from "./types.ts";
 
-/** Serves the requests that concern all keys or all scripts. The first of them makes the batch lock every shard. */
+/** Serves the requests that concern all keys, scripts or functions. The first of them makes the batch lock every shard. */
 export class WholeKeyspace {
   /** The bytes that SCRIPT LOAD may still store in the fullest shard. */
   scriptBytesLeft: number = Number.POSITIVE_INFINITY;
+  /** The version of the function libraries in each locked shard. */
+  readonly libraryVersions: Map<GroupId, number> = new Map();
   readonly #rows: BatchRows;
   readonly #shards: Shards;
   readonly #running: RunningRequest;
@@ -31,8 +33,10 @@ export class WholeKeyspace {
     return (this.#isNeeded && !this.isLocked) || this.#wantedLists.size > 0 ? [...this.#wantedLists] : undefined;
   }
 
-  /** Takes the replies of all shards to the lock that `wanted` has asked for. */
-  takeLocked(replies: readonly LockReply[]): void {
+  /** Takes the replies of all shards to the lock that `wanted` has asked for, in the order of `groups`. */
+  takeLocked(groups: readonly GroupId[], replies: readonly LockReply[]): void {
+    for (const [at, { libraryVersion }] of replies.entries())
+      this.libraryVersions.set(groups[at] as GroupId, libraryVersion);
     const total = (database: number): number => replies.reduce((sum, one) => sum + (one.keyCounts[database] ?? 0), 0);
     this.#counts = Array.from({ length: DATABASES }, (_, database) => total(database));
     for (const { scriptBytesLeft } of replies) this.scriptBytesLeft = Math.min(this.scriptBytesLeft, scriptBytesLeft);

@@ -9,6 +9,8 @@
  *
  * It does not: know about clients, sockets, or the meaning of commands.
  */
+
+export { splitInline } from "./inline.ts";
 export { ReplyStream } from "./reply-stream.ts";
 export { ReplyWriter, type RespVersion } from "./reply-writer.ts";
 export {

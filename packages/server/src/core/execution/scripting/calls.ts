@@ -16,19 +16,22 @@ import {
 import { denialOf, isAlwaysAllowed, type User } from "../acl/index.ts";
 import {
   arityFits,
+  array,
   bulk,
   bulkText,
   type CommandContext,
   type CommandSpec,
-  commandByName,
   databaseNamed,
   type ErrorReply,
   err,
   isCrossSlotError,
   isWrite,
   NIL,
+  NOT_AN_INTEGER,
   NOT_RESIDENT,
   OK,
+  parseInt64,
+  parseTimeoutMs,
   quoted,
   type Reply,
   type ScriptCalls,
@@ -41,6 +44,7 @@ import {
 import { ReplyWriter } from "../resp/index.ts";
 import type { LuaInstance } from "./instance.ts";
 import { keyspaceCommandOf, runKeyspaceCommand } from "./keyspace-commands.ts";
+import { commandKnownAt } from "./level-2-commands.ts";
 import { CALL_WORK_BYTES, INSTRUCTION_WORK_BYTES, SPECULATIVE_INSTRUCTIONS_MAX } from "./limits.ts";
 import type { Commands } from "./runtime.ts";
 import { Speculation } from "./speculation.ts";
@@ -57,7 +61,7 @@ const NOT_FROM_SCRIPT = err("This Redis command is not allowed from script");
 const NO_WRITES = err("Write commands are not allowed from read-only scripts.");
 const NOT_LOCAL = err("Script attempted to access a non local key in a cluster node");
 
-/** The error for a stream read with BLOCK. Other blocking commands behave in a script as if they had timed out. */
+/** In a script, blocking commands behave as if they had timed out. Below level 3, a stream read gets this error instead. */
 const blockOption = (name: Uint8Array): ErrorReply =>
   err(`${quoted(name)} command is not allowed with BLOCK option from scripts`);
 
@@ -169,12 +173,13 @@ export class Calls implements Commands {
   #execute(given: readonly Uint8Array[]): Reply {
     const name = given[0];
     const args = given.slice(1);
-    const found = commandByName(name as Uint8Array);
+    const found = commandKnownAt(this.#run.context.level, name as Uint8Array);
     if (found === undefined) return UNKNOWN;
     const spec = shardCommandOf(found, args);
     if (!arityFits(spec, args.length)) return WRONG_ARITY;
     const { readOnly, user, context, trace } = this.#run;
-    if (spec.flags.includes("noscript") || spec.level > context.level) return NOT_FROM_SCRIPT;
+    const isForbidden = spec.flags.includes("noscript") && !(mayBlock(spec) && context.level >= LEVEL_3);
+    if (isForbidden || spec.level > context.level) return NOT_FROM_SCRIPT;
     const denied = user === undefined ? undefined : denialIn(user, spec, args, this.#run.context.level);
     if (denied !== undefined) return denied;
     if (readOnly && (isWrite(spec) || isPublish(spec))) return NO_WRITES;
@@ -200,7 +205,8 @@ export class Calls implements Commands {
     const { shardOf, context } = this.#run;
     const at = validateCommand(spec, args, shardOf, context.level);
     if (typeof at !== "number") return isCrossSlotError(at) ? this.#referToCoordinator(at) : at;
-    if (spec.family === "stream" && spec.blocks?.(args) !== undefined) return blockOption(name);
+    if (context.level < LEVEL_3 && spec.family === "stream" && spec.blocks?.(args) !== undefined)
+      return blockOption(name);
     if (shardOf(at) !== shardOf(this.#slot)) return this.#referToCoordinator(NOT_LOCAL);
     assert(spec.run !== undefined, "a command with an opcode runs on a shard");
     const reply = spec.run(context, inDatabase(databaseOf(this.#slot), at), args);
@@ -253,6 +259,9 @@ export class Calls implements Commands {
         this.#slot = context.slotIn(database, this.#slot);
         return OK;
       }
+      case "wait":
+      case "waitaof":
+        return waitReply(args);
       case "publish":
       case "spublish":
         if (context.level >= LEVEL_3 && isTooLargeToPublish(args)) return TOO_LARGE_TO_PUBLISH;
@@ -271,7 +280,7 @@ export class Calls implements Commands {
 
   allowed(request: Uint8Array): boolean | undefined {
     const [name, ...args] = argumentsOf(request);
-    const found = commandByName(name as Uint8Array);
+    const found = commandKnownAt(this.#run.context.level, name as Uint8Array);
     if (found === undefined) return undefined;
     const { user } = this.#run;
     return (
@@ -298,6 +307,18 @@ export function hasOtherShards(shardOf: ShardOf): boolean {
   const last = shardOf(toSlot(SLOT_COUNT - 1));
   for (let slot = 0; slot < SLOT_COUNT; slot += 1) if (shardOf(toSlot(slot)) !== last) return true;
   return false;
+}
+
+const mayBlock = ({ name, blocks }: CommandSpec): boolean =>
+  blocks !== undefined || name === "wait" || name === "waitaof";
+
+/** WAIT and WAITAOF return at once. They count no replica, because every replica must give the script the same reply. */
+function waitReply(args: readonly Uint8Array[]): Reply {
+  const counts = args.slice(0, -1);
+  if (counts.some((count) => parseInt64(count) === undefined)) return NOT_AN_INTEGER;
+  const timeout = parseTimeoutMs(args.at(-1) as Uint8Array);
+  if (typeof timeout !== "number") return timeout;
+  return counts.length === 1 ? ZERO : array([ZERO, ZERO]);
 }
 
 const isPublish = ({ name }: CommandSpec): boolean => name === "publish" || name === "spublish";

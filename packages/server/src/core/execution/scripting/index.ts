@@ -1,5 +1,5 @@
 /**
- * script: Lua scripting, with Redis' own Lua. Every replica runs each script. `packages/lua` has the sources of the
+ * script: Lua scripts and functions, with Redis' own Lua. Every replica runs each script. `packages/lua` has the sources of the
  * WebAssembly module, and `commands/scripting.ts` declares the commands.
  *
  * Invariants
@@ -8,12 +8,22 @@
  *   replica.
  * - A run is atomic. Its writes are committed when it finishes. A run that is aborted, or that needs a row that is not
  *   in memory, has no effect.
- * - The set of scripts that a shard knows is replicated state. The engine's compiled scripts are only a cache.
+ * - The scripts and function libraries that a shard knows are replicated state. The engine's images are only a cache.
  *
  * This folder knows nothing about log entries. The state machine decides which node publishes and logs on behalf of a
  * script.
  */
 export type { Effect } from "./calls.ts";
 export { ScriptEngine } from "./engine.ts";
+export {
+  type LibraryUpdate,
+  NEVER_LOADED,
+  readLibraryUpdate,
+  updated,
+  updateTo,
+  type VersionedLibraries,
+  writeLibraryUpdate,
+} from "./library-format.ts";
 export { NO_SCRIPT, type ScriptDependencies, type ScriptProgress, ShardScripts } from "./shard-scripts.ts";
+export { StoredLibraries } from "./stored-libraries.ts";
 export { type ScriptSources, ScriptTexts } from "./texts.ts";

@@ -10,6 +10,9 @@ interface Exports {
   digest(length: number): void;
   load(length: number, skipped: number): number;
   run(seed: number): void;
+  /** The module of level 2 lacks these two. */
+  load_library(length: number, skipped: number): number;
+  run_function(seed: number, index: number): void;
 }
 
 /** The offsets of the fields of `Io` (packages/lua/src/runtime.h), in 32-bit words. */
@@ -121,19 +124,45 @@ export class LuaInstance {
     return failed === 0 ? { image: this.#snapshot() } : this.#output();
   }
 
-  /** Returns the reply as RESP, which is valid until the next call. Exceptions from `host.call` propagate. */
+  /**
+   * Compiles a function library and runs its top level. Returns the image with the list of registered functions, or an
+   * error. Both are RESP, which is valid until the next call.
+   */
+  loadLibrary(
+    code: Uint8Array,
+    skipped: number,
+    budget: number,
+    imageBytesMax: number,
+  ): { readonly image: Image; readonly registered: Uint8Array } | Uint8Array | Stopped {
+    this.#restore(this.#empty);
+    this.budget = budget;
+    let failed = 0;
+    const stopped = this.#guard(() => {
+      failed = this.#exports.load_library(this.#writeInput([code]), skipped);
+    });
+    if (stopped !== undefined) return stopped;
+    if (this.touchedBytes - this.#stackTop > imageBytesMax) return "memory";
+    return failed === 0 ? { image: this.#snapshot(), registered: this.#output() } : this.#output();
+  }
+
+  /**
+   * Returns the reply as RESP, which is valid until the next call. Exceptions from `host.call` propagate. If the image
+   * is that of a library, `index` selects its function.
+   */
   run(
     image: Image,
     keys: readonly Uint8Array[],
     args: readonly Uint8Array[],
     seed: number,
     budget: number,
+    index?: number,
   ): Uint8Array | Stopped {
     this.#restore(image);
     this.budget = budget;
     const stopped = this.#guard(() => {
       this.#writeLists(keys, args);
-      this.#exports.run(seed);
+      if (index === undefined) this.#exports.run(seed);
+      else this.#exports.run_function(seed, index);
     });
     return stopped ?? this.#output();
   }

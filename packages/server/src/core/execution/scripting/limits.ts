@@ -38,6 +38,16 @@ export const EVICTABLE_SCRIPTS_MAX = 500;
  */
 export const SCRIPT_TEXTS_BYTES_MAX: number = 32 * MIB;
 
+/** The top level of a function library may use this share of a run's instructions. Redis allows it 500 ms. */
+export const LIBRARY_INSTRUCTIONS_SHARE: number = 1 / 4;
+/** The memory that loading a library may touch. Every call of one of its functions starts by copying that memory. */
+export const LIBRARY_IMAGE_BYTES_MAX: number = 16 * MIB;
+/** That copy is charged one unit of work for this many bytes. */
+export const IMAGE_BYTES_PER_WORK_BYTE = 16;
+/** A library's top level may write this many lines of this length to the log. The rest is dropped. */
+export const LIBRARY_LOG_LINES_MAX = 100;
+export const LIBRARY_LOG_LINE_BYTES_MAX = 1_024;
+
 // --- Replicas do not have to agree on the following limits.
 
 /**

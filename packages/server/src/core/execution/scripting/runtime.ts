@@ -1,7 +1,15 @@
+import { assert } from "../../base/index.ts";
 import type { WorkMeter } from "../admission/index.ts";
-import { type ErrorReply, err, type Reply } from "../commands/index.ts";
+import { type ErrorReply, err, type Library, type Reply } from "../commands/index.ts";
 import { type Image, type LuaHost, LuaInstance, type Stopped } from "./instance.ts";
-import { IMAGES_BYTES_MAX, INSTANCE_KEPT_BYTES_MAX, type LuaBuild } from "./limits.ts";
+import { libraryHeaderOf, registeredFunctions } from "./library-source.ts";
+import {
+  IMAGES_BYTES_MAX,
+  INSTANCE_KEPT_BYTES_MAX,
+  LIBRARY_IMAGE_BYTES_MAX,
+  LIBRARY_INSTRUCTIONS_SHARE,
+  type LuaBuild,
+} from "./limits.ts";
 import { replyOf } from "./reply-parser.ts";
 import { type Shebang, shebangOf } from "./shebang.ts";
 
@@ -11,12 +19,41 @@ const COMPARED_TEXT_BYTES_MAX = 16 * 1024;
 /** Handles the calls of a running script. */
 export type Commands = Omit<LuaHost, "progress">;
 
-export interface Compiled {
+/** What a run starts from. */
+export interface Program {
+  readonly image: Image;
+  /** Selects the function if the image is that of a library. */
+  readonly index?: number;
+}
+
+export interface Compiled extends Program {
   readonly sha: string;
   readonly shebang: Shebang;
-  readonly image: Image;
   /** The source as a latin1 string, or undefined if the source is too long to be looked up by text. */
   readonly text: string | undefined;
+}
+
+interface CachedLibrary extends Program {
+  readonly sha: string;
+  readonly text?: undefined;
+}
+
+/** The outcome of running a library's top level, and the instructions that it has taken. */
+export interface LoadedLibrary {
+  readonly result: { readonly library: Library; readonly image: Image } | Reply;
+  readonly instructions: number;
+}
+
+const LIBRARY_STOPPED: Readonly<Record<Stopped, ErrorReply>> = {
+  budget: err("Error registering functions: ERR FUNCTION LOAD timeout"),
+  depth: err("Error registering functions: the library's calls are nested too deeply"),
+  memory: err(
+    `Error registering functions: the library needs more than ${LIBRARY_IMAGE_BYTES_MAX} bytes of Lua's memory. Split it into several libraries.`,
+  ),
+};
+
+function cannotCall(): never {
+  assert(false, "the top level of a library has no way to call commands");
 }
 
 const stopped = (instructionsMax: number): Readonly<Record<Stopped, ErrorReply>> => ({
@@ -52,8 +89,11 @@ export class LuaRuntime {
     progress: () => this.#meter?.step(),
   };
   #instance: LuaInstance | undefined;
-  /** The cache of compiled scripts, with the least recently used one first. */
-  readonly #bySha: Map<string, Compiled> = new Map();
+  /**
+   * The cache of compiled scripts and libraries, with the least recently used one first. No source is valid as both,
+   * because only a library has a name in its first line.
+   */
+  readonly #bySha: Map<string, Compiled | CachedLibrary> = new Map();
   readonly #byText: Map<string, Compiled> = new Map();
   /** The total size of the cached images. */
   imageBytes = 0;
@@ -75,8 +115,43 @@ export class LuaRuntime {
   /** Returns the compiled script if it is in the cache. */
   cached(sha: string): Compiled | undefined {
     const compiled = this.#bySha.get(sha);
-    if (compiled !== undefined) this.#used(compiled);
+    if (compiled === undefined || !("shebang" in compiled)) return undefined;
+    this.#used(compiled);
     return compiled;
+  }
+
+  /** Compiles a library and runs its top level, whether or not it is cached. */
+  loadLibrary(code: Uint8Array, log: Commands["log"], meter?: WorkMeter): LoadedLibrary {
+    const header = libraryHeaderOf(code);
+    if ("type" in header) return { result: header, instructions: 0 };
+    if (code.length > LIBRARY_IMAGE_BYTES_MAX) return { result: LIBRARY_STOPPED.memory, instructions: 0 };
+    const { instance } = this;
+    this.#meter = meter;
+    this.#host = { call: cannotCall, allowed: cannotCall, log };
+    const sha = instance.sha1(code);
+    const budget = Math.floor(this.instructionsMax * LIBRARY_INSTRUCTIONS_SHARE);
+    const loaded = instance.loadLibrary(code, header.length, budget, LIBRARY_IMAGE_BYTES_MAX);
+    const instructions = budget - instance.budget;
+    this.#dropIfLarge();
+    if (typeof loaded === "string") return { result: LIBRARY_STOPPED[loaded], instructions };
+    if (!("image" in loaded)) return { result: replyOf(loaded), instructions };
+    const functions = registeredFunctions(replyOf(loaded.registered));
+    if ("type" in functions) return { result: functions, instructions };
+    const { image } = loaded;
+    if (!this.#bySha.has(sha)) this.#remember({ sha, image });
+    return { result: { library: { name: header.name, code: code.slice(), sha, functions }, image }, instructions };
+  }
+
+  /** Returns the image of a library that has been loaded before, on any node. Its log lines are not repeated. */
+  imageOf({ sha, code }: Library, meter?: WorkMeter): Image {
+    const cached = this.#bySha.get(sha);
+    if (cached !== undefined) {
+      this.#used(cached);
+      return cached.image;
+    }
+    const { result } = this.loadLibrary(code, () => undefined, meter);
+    assert("image" in result, "a library loads in the same way on every node");
+    return result.image;
   }
 
   /** Returns the compiled script, or the error that Redis returns for this source. */
@@ -105,7 +180,7 @@ export class LuaRuntime {
 
   /** Returns the reply as RESP, which is valid until the next run. Exceptions from `host.call` propagate. */
   run(
-    { image }: Compiled,
+    { image, index }: Program,
     keys: readonly Uint8Array[],
     args: readonly Uint8Array[],
     seed: number,
@@ -116,7 +191,7 @@ export class LuaRuntime {
     this.#host = host;
     this.#meter = meter;
     try {
-      return this.instance.run(image, keys, args, seed, budget);
+      return this.instance.run(image, keys, args, seed, budget, index);
     } finally {
       this.#dropIfLarge();
     }
@@ -126,14 +201,14 @@ export class LuaRuntime {
     if ((this.#instance as LuaInstance).touchedBytes > INSTANCE_KEPT_BYTES_MAX) this.#instance = undefined;
   }
 
-  #used(compiled: Compiled): void {
+  #used(compiled: Compiled | CachedLibrary): void {
     // The LRU order is not maintained while the cache is less than half full.
     if (this.imageBytes < IMAGES_BYTES_MAX / 2) return;
     this.#bySha.delete(compiled.sha);
     this.#bySha.set(compiled.sha, compiled);
   }
 
-  #remember(compiled: Compiled): void {
+  #remember(compiled: Compiled | CachedLibrary): void {
     this.#bySha.set(compiled.sha, compiled);
     if (compiled.text !== undefined) this.#byText.set(compiled.text, compiled);
     this.imageBytes += compiled.image.length;

@@ -16,6 +16,10 @@ import {
   type CommandContext,
   err,
   errorReply,
+  type Library,
+  type LibraryFunction,
+  type LibraryStore,
+  NO_WRITES_FLAG,
   NOT_RESIDENT,
   Overlay,
   type Reply,
@@ -27,12 +31,20 @@ import {
 } from "../commands/index.ts";
 import { ABANDONED, Calls, type Effect, hasOtherShards } from "./calls.ts";
 import type { ScriptEngine } from "./engine.ts";
-import { INSTRUCTION_WORK_BYTES, SCRIPT_TEXTS_BYTES_MAX } from "./limits.ts";
+import {
+  IMAGE_BYTES_PER_WORK_BYTE,
+  INSTRUCTION_WORK_BYTES,
+  LIBRARY_IMAGE_BYTES_MAX,
+  LIBRARY_LOG_LINE_BYTES_MAX,
+  LIBRARY_LOG_LINES_MAX,
+  SCRIPT_TEXTS_BYTES_MAX,
+} from "./limits.ts";
 import { isParsable, replyOf } from "./reply-parser.ts";
-import type { Compiled } from "./runtime.ts";
+import type { Compiled, Program } from "./runtime.ts";
 import type { ScriptSources } from "./texts.ts";
 
 export const NO_SCRIPT: Reply = errorReply("NOSCRIPT", "No matching script. Please use EVAL.");
+const NO_FUNCTION = err("Function not found");
 const DECLARES_WRITES = err("Can not execute a script with write flag using *_ro command.");
 const SCRIPTS_FULL = err(
   `the shard's scripts exceed ${SCRIPT_TEXTS_BYTES_MAX} bytes: SCRIPT FLUSH drops those that nobody uses any more`,
@@ -76,8 +88,9 @@ export interface ScriptProgress {
   readonly effects: Effect[];
 }
 
-/** Runs the scripts of one shard, on behalf of the command that is currently being applied or read. */
+/** Runs the scripts and functions of one shard, on behalf of the command that is currently being applied or read. */
 export class ShardScripts implements Scripts {
+  readonly libraries: LibraryStore;
   readonly #dependencies: Omit<ScriptDependencies, "onEffect"> | undefined;
   readonly #texts: ScriptSources;
   readonly #calls: Calls = new Calls();
@@ -93,7 +106,12 @@ export class ShardScripts implements Scripts {
   /** Caches the user whose ACL rules were parsed last. */
   #user: User | undefined;
 
-  constructor(dependencies: Omit<ScriptDependencies, "onEffect"> | undefined, texts: ScriptSources) {
+  constructor(
+    dependencies: Omit<ScriptDependencies, "onEffect"> | undefined,
+    texts: ScriptSources,
+    libraries: LibraryStore,
+  ) {
+    this.libraries = libraries;
     this.#dependencies = dependencies;
     this.#texts = texts;
   }
@@ -155,35 +173,77 @@ export class ShardScripts implements Scripts {
 
   run(context: CommandContext, slot: Slot, call: ScriptCall): Reply | typeof NOT_RESIDENT {
     this.#runs += 1;
-    const script = call.bySha ? this.#findBySha(call.script, context) : this.#compile(call.script, context.level);
+    if (call.source === "function") return this.#runFunction(context, slot, call);
+    const bySha = call.source === "sha";
+    const script = bySha ? this.#findBySha(call.script, context) : this.#compile(call.script, context.level);
     // Another shard may have the script.
     const isElsewhere = script === NO_SCRIPT && hasOtherShards(this.#lua().shardOf);
     if (isElsewhere && context.referToCoordinator?.() === true) return NOT_RESIDENT;
     if ("type" in script) return script;
     const { declared, noWrites } = script.shebang;
     if (call.readOnly && declared && !noWrites) return DECLARES_WRITES;
-    const overlay = new Overlay(context);
-    const trace = this.#lua().isTracing?.() === true ? new ScriptCalls() : undefined;
-    const reply = this.#execute(script, overlay, slot, call, trace);
+    const reply = this.#runTraced(script, context, slot, call, call.readOnly || noWrites);
     if (reply === NOT_RESIDENT) return reply;
-    const text = call.bySha ? undefined : call.script;
+    const text = bySha ? undefined : call.script;
     if (!this.#isRead) this.#used.push({ sha: script.sha, text });
     else if (text !== undefined) this.#remember(script.sha, text);
-    return withScriptCalls(reply, trace);
+    return reply;
+  }
+
+  /** Only the copy of the image is charged. Building it is not, because that depends on what the node has cached. */
+  #runFunction(context: CommandContext, slot: Slot, call: ScriptCall): Reply | typeof NOT_RESIDENT {
+    const libraries = this.libraries.read(slot);
+    if (libraries === undefined || !context.charge(call.script.length)) return NOT_RESIDENT;
+    const found =
+      call.script.length > LIBRARY_IMAGE_BYTES_MAX ? undefined : libraries.find(context.latin1(call.script));
+    if (found === undefined) return NO_FUNCTION;
+    const { library, index } = found;
+    const noWrites = ((library.functions[index] as LibraryFunction).flags & NO_WRITES_FLAG) !== 0;
+    if (call.readOnly && !noWrites) return DECLARES_WRITES;
+    const { engine, meter } = this.#lua();
+    const image = engine.at(context.level).imageOf(library, meter);
+    if (!context.charge(Math.floor(image.length / IMAGE_BYTES_PER_WORK_BYTE))) return NOT_RESIDENT;
+    return this.#runTraced({ image, index }, context, slot, call, noWrites);
+  }
+
+  examineLibrary(context: CommandContext, code: Uint8Array): Library | Reply | typeof NOT_RESIDENT {
+    this.#runs += 1;
+    const { engine, meter } = this.#lua();
+    const lines: Effect[] = [];
+    const log = (level: number, text: Uint8Array): void => {
+      if (lines.length < LIBRARY_LOG_LINES_MAX)
+        lines.push({ type: "log", level, text: text.slice(0, LIBRARY_LOG_LINE_BYTES_MAX) });
+    };
+    const { result, instructions } = engine.at(context.level).loadLibrary(code, log, meter);
+    if (!context.charge(code.length + instructions * INSTRUCTION_WORK_BYTES)) return NOT_RESIDENT;
+    this.#effects.push(...lines);
+    return "type" in result ? result : result.library;
+  }
+
+  #runTraced(
+    program: Program,
+    context: CommandContext,
+    slot: Slot,
+    call: ScriptCall,
+    readOnly: boolean,
+  ): Reply | typeof NOT_RESIDENT {
+    const trace = this.#lua().isTracing?.() === true ? new ScriptCalls() : undefined;
+    const reply = this.#execute(program, new Overlay(context), slot, call, readOnly, trace);
+    return reply === NOT_RESIDENT ? reply : withScriptCalls(reply, trace);
   }
 
   #execute(
-    script: Compiled,
+    program: Program,
     overlay: Overlay,
     slot: Slot,
     call: ScriptCall,
+    readOnly: boolean,
     trace: ScriptCalls | undefined,
   ): Reply | typeof NOT_RESIDENT {
     const calls = this.#calls;
     const { engine, meter } = this.#lua();
     const runtime = engine.at(overlay.level);
     const { instance, instructionsMax, stopped } = runtime;
-    const readOnly = call.readOnly || script.shebang.noWrites;
     const budget = Math.min(instructionsMax, Math.floor(overlay.workLeft / INSTRUCTION_WORK_BYTES));
     calls.begin(
       {
@@ -200,7 +260,7 @@ export class ShardScripts implements Scripts {
       budget,
     );
     try {
-      const result = runtime.run(script, call.keys, call.args, this.#seed(overlay.version), budget, calls, meter);
+      const result = runtime.run(program, call.keys, call.args, this.#seed(overlay.version), budget, calls, meter);
       if (calls.missed > 0) return NOT_RESIDENT;
       if (result === "budget" && budget < instructionsMax) {
         // The command's cost limit was exceeded, not the script's instruction limit.
@@ -268,8 +328,8 @@ export class ShardScripts implements Scripts {
     return array(found.flatMap(([sha, text]) => [bulk(utf8Bytes(sha)), bulk(text)]));
   }
 
-  has(name: Uint8Array): boolean {
-    return name.length === SHA_BYTES && this.#texts.get(latin1(name).toLowerCase()) !== undefined;
+  textOf(name: Uint8Array): Uint8Array | undefined {
+    return name.length === SHA_BYTES ? this.#texts.get(latin1(name).toLowerCase()) : undefined;
   }
 
   clear(): void {

@@ -1,4 +1,4 @@
-import { type ErrorReply, err } from "../commands/index.ts";
+import { type ErrorReply, err, FUNCTION_FLAGS } from "../commands/index.ts";
 
 /** The parsed first line of a script, such as `#!lua flags=no-writes,allow-stale`. */
 export interface Shebang {
@@ -13,18 +13,12 @@ export interface Shebang {
 
 const NONE: Shebang = { length: 0, declared: false, noWrites: false };
 /** Only `no-writes` has an effect. The other flags refer to states that a shard does not have. */
-const FLAGS: ReadonlySet<string> = new Set([
-  "no-writes",
-  "allow-oom",
-  "allow-stale",
-  "no-cluster",
-  "allow-cross-slot-keys",
-]);
+const FLAGS: ReadonlySet<string> = new Set(FUNCTION_FLAGS);
 const HASH = 0x23;
 const BANG = 0x21;
 const NEW_LINE = 0x0a;
 /** A line with all flags takes about 70 bytes. */
-const SHEBANG_BYTES_MAX = 1_024;
+export const SHEBANG_BYTES_MAX = 1_024;
 
 /** Parses the shebang of a script. The error texts are exactly those of Redis. */
 export function shebangOf(text: Uint8Array, latin1: (bytes: Uint8Array) => string): Shebang | ErrorReply {

@@ -1,4 +1,4 @@
-import type { ScriptDependencies, ScriptTexts, ShardScripts } from "../scripting/index.ts";
+import type { ScriptDependencies, ScriptTexts, ShardScripts, StoredLibraries } from "../scripting/index.ts";
 import type { Databases } from "./databases.ts";
 import type { ShardState } from "./feature.ts";
 import type { KeyspaceStatistics } from "./keyspace-statistics.ts";
@@ -12,6 +12,7 @@ export interface CommandState extends ShardState {
   readonly databases: Databases;
   readonly scripts: ShardScripts;
   readonly texts: ScriptTexts;
+  readonly libraries: StoredLibraries;
   readonly onScriptEffect: ScriptDependencies["onEffect"] | undefined;
   readonly statistics: KeyspaceStatistics;
   readonly prefetcher: Prefetcher;

@@ -230,3 +230,20 @@ test("below level 3 a script can neither flush nor swap databases", () => {
     expect(shard.apply("eval", `return redis.pcall(${call})`, "0")).toContain("not allowed from script");
   }
 });
+
+test.each([
+  ["return server == redis", /nonexistent global variable 'server'/, /^1$/],
+  ["return redis.pcall('xread', 'block', 0, 'streams', 's', '$')", /not allowed with BLOCK option/, /^\(nil\)$/],
+  ["return redis.pcall('blpop', 'list', 0)", /not allowed from script/, /^\(nil\)$/],
+  ["return redis.pcall('waitaof', 0, 1, 0)", /not allowed from script/, /^\[0 0\]$/],
+  ["return redis.pcall('fcall', 'f', 0)", /Unknown Redis command/, /not allowed from script/],
+  ["return redis.acl_check_cmd('clusterscan', 0)", /Invalid command passed/, /^1$/],
+])("an entry of level 2 keeps what release 0.2.0 did: %s", (script, ...expected) => {
+  for (const [at, level] of [2, 3].entries()) {
+    const replica = new Replica(level);
+    const replies: Reply[] = [];
+    const entry = replica.entryOf(specOf("eval"), [script, "0"].map(latin1Bytes));
+    replica.machine.apply(entry, { reply: (_position, reply) => replies.push(reply) });
+    expect(shown(replies[0] as Reply)).toMatch(expected[at] as RegExp);
+  }
+});

@@ -11,7 +11,7 @@ import type { Env } from "../../env/index.ts";
 import type { Entry } from "../../raft/index.ts";
 import type { FoundKey, Keyspace, RowNeed } from "../../storage/store/index.ts";
 import { type CommandSpec, NOT_RESIDENT, type Reply } from "../commands/index.ts";
-import { type ScriptDependencies, ScriptTexts, ShardScripts } from "../scripting/index.ts";
+import { type ScriptDependencies, ScriptTexts, ShardScripts, StoredLibraries } from "../scripting/index.ts";
 import { AppliedState, PLACES } from "./applied.ts";
 import { COMMAND_LIMITS } from "./command-limits.ts";
 import { CommandRunner, type RunnableSpec } from "./command-runner.ts";
@@ -43,6 +43,7 @@ import { Prefetcher } from "./prefetcher.ts";
 import { Restarts } from "./restarts.ts";
 import { RowContext } from "./row-context.ts";
 import { ShardKeyspace } from "./shard-keyspace.ts";
+import { ShardLibraries } from "./shard-libraries.ts";
 import { ShardReader } from "./shard-reader.ts";
 import { HeldBatch } from "./two-phase/held-batch.ts";
 import { ParticipantState } from "./two-phase/participant-state.ts";
@@ -73,7 +74,7 @@ const mergedOperations = <Feature extends ShardFeature>(
 
 /** The list of a shard's features. It does not compile unless every operation in `ShardOpcode` has a handler. */
 function featuresOf(state: CommandState, limits: ShardLimits): Features {
-  const { texts } = state;
+  const { texts, libraries } = state;
   const sessions = new SessionFeature(state, state.level, limits);
   const staging = new StagingFeature(state);
   const leases = new ReadLeaseFeature(state);
@@ -81,6 +82,7 @@ function featuresOf(state: CommandState, limits: ShardLimits): Features {
   const participant = new ParticipantFeature(state, sessions, moves);
   const decisions = new DecisionFeature(state, sessions);
   const scripts: ShardFeature = { operations: {}, save: ({ put, remove }) => texts.writeChanges(put, remove) };
+  const functions: ShardFeature = { operations: {}, save: ({ put, remove }) => libraries.writeChanges(put, remove) };
   const all = [
     sessions,
     new ChainFeature(state, limits.brokenChainsMax),
@@ -94,6 +96,7 @@ function featuresOf(state: CommandState, limits: ShardLimits): Features {
     participant,
     decisions,
     scripts,
+    functions,
   ] as const;
   return { all, sessions, moves, decisions, staging, leases, operationOf: byOpcode(mergedOperations(all)) };
 }
@@ -148,7 +151,11 @@ export class ShardStateMachine implements StateMachine {
     // After a move, the shard knows only whether a slot is its own. META_GROUP then stands for any other shard.
     const shardOf = (slot: Slot) =>
       ownership.hasMoved ? (ownership.excludes(slot) ? META_GROUP : keyspace.group) : firstOwnerOf(slot);
-    const scripts = new ShardScripts(dependencies && { ...dependencies, shardOf }, texts);
+    const scripts = new ShardScripts(
+      dependencies && { ...dependencies, shardOf },
+      texts,
+      new ShardLibraries(() => this.#state),
+    );
     const warmedFromKeys = limits.warmedFromKeys ?? WARMED_FROM_KEYS;
     this.applied = AppliedState.read(row);
     this.#state = {
@@ -164,6 +171,7 @@ export class ShardStateMachine implements StateMachine {
       readBytesMax: limits.replies?.readBytesMax ?? Number.POSITIVE_INFINITY,
       scripts,
       texts,
+      libraries: new StoredLibraries(keyspace),
       onScriptEffect: dependencies?.onEffect,
       statistics,
       newRestarts: () => new Restarts(env, limits.waitFromWorkBytes),

@@ -163,17 +163,28 @@ export class Attempt {
     const listed = whole.wanted;
     if (listed !== undefined) {
       mark("coordinator: locks all shards");
-      const replies = yield* this.#lock(
-        this.#shards.all.map((group) => [group, { isWholeShard: true, listed, keys: [] }]),
-      );
+      const { all } = this.#shards;
+      const replies = yield* this.#lock(all.map((group) => [group, { isWholeShard: true, listed, keys: [] }]));
       if (replies === undefined) return false;
-      whole.takeLocked(replies);
+      whole.takeLocked(all, replies);
     }
+    if (!(yield* this.#fetchLibraries())) return false;
     this.#fetches.beginRound(this.rounds);
     for (let fetches = this.#fetches.next(); fetches.length > 0; fetches = this.#fetches.next()) {
       if (this.#isTooLarge || !(yield* this.#lockKeys(fetches)) || !(yield* this.#fetch(fetches))) return false;
     }
     return true;
+  }
+
+  /** A lock of no keys asks for them, because its reply comes from the shard's log and so cannot be outdated. */
+  *#fetchLibraries(): Task<boolean> {
+    const { libraries } = this.batch;
+    if (libraries.wantedFrom === undefined) return true;
+    mark("coordinator: fetches the function libraries");
+    const replies = yield* this.#lock([[libraries.wantedFrom, { ...keysLock([]), wantsLibraries: true }]]);
+    const all = replies?.[0]?.libraries;
+    if (all !== undefined) libraries.take(all);
+    return all !== undefined;
   }
 
   *#lockKeys(fetches: readonly ShardFetch[]): Task<boolean> {

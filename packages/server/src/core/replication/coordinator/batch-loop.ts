@@ -78,6 +78,7 @@ export class BatchLoop {
         (slot) => shards.shardOf(slot),
       ),
       textCache: new ScriptTextCache(),
+      libraryCache: {},
       cacheBytesMax: ROW_CACHE_BYTES + deps.batchBytesMax,
       limits: deps.commandLimits,
       scripts: deps.scripts(),

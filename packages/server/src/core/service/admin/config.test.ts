@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { world } from "../connection/testing/world.ts";
-import { SLOWLOG_LENGTH_MAX } from "../statistics/slow-log.ts";
+import { SLOWLOG_LENGTH_MAX } from "../statistics/command-log.ts";
 import { CONNECTIONS_MAX } from "./settings/settings.ts";
 
 const failed = (name: string, why: string): string =>

@@ -45,7 +45,7 @@ function set(args: readonly Uint8Array[], { settings, slow, node }: AdminSources
   if (typeof change === "string") return err(change);
   const applyLocally = (): Reply => {
     for (const apply of change.local) apply();
-    slow.log.trim(settings.slowlogLength);
+    slow.trimLogs();
     return OK;
   };
   if (change.cluster === undefined) return applyLocally();

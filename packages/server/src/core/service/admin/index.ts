@@ -14,14 +14,14 @@ import type { NodeHandlers } from "../../execution/commands/index.ts";
 import { aclHandlers } from "./acl.ts";
 import { clusterHandlers } from "./cluster.ts";
 import { commandHandlers } from "./command.ts";
+import { commandLogHandlers } from "./command-log.ts";
 import { configHandlers } from "./config.ts";
 import { infoHandlers } from "./info.ts";
 import { latencyHandlers } from "./latency.ts";
 import { memoryHandlers } from "./memory.ts";
 import { operationsHandlers } from "./operations.ts";
 import { reshardHandlers } from "./reshard.ts";
-import { scriptingHandlers } from "./scripting.ts";
-import { slowlogHandlers } from "./slowlog.ts";
+import { sentinelHandlers } from "./sentinel.ts";
 import type { AdminSources, Caller } from "./sources.ts";
 
 export { REDIS_COMPATIBLE_VERSION } from "./info.ts";
@@ -32,12 +32,12 @@ export const adminHandlers = (sources: AdminSources): NodeHandlers<Caller> => ({
   ...aclHandlers(sources),
   ...clusterHandlers(sources),
   ...commandHandlers,
+  ...commandLogHandlers(sources),
   ...configHandlers(sources),
   ...infoHandlers(sources),
   ...latencyHandlers(sources),
   ...memoryHandlers(sources),
   ...operationsHandlers(sources),
   ...reshardHandlers(sources.node),
-  ...scriptingHandlers,
-  ...slowlogHandlers(sources),
+  ...sentinelHandlers(sources),
 });

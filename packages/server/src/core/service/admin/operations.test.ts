@@ -10,7 +10,7 @@ import { WAIT_MS_MAX } from "../connection/handlers/wait.ts";
 import { MONITOR_OUTPUT_BYTES_MAX } from "../connection/state/monitors.ts";
 import type { FakeClient, Shown } from "../connection/testing/fake-client.ts";
 import { infoOf, WALL_MS, world } from "../connection/testing/world.ts";
-import { SLOWLOG_ARG_BYTES_MAX, SLOWLOG_ARGS_MAX } from "../statistics/slow-log.ts";
+import { SLOWLOG_ARG_BYTES_MAX, SLOWLOG_ARGS_MAX } from "../statistics/command-log.ts";
 
 test("SLOWLOG lists the commands that were slow from arrival to reply, newest first", () => {
   const { node, client, pass } = world({ manual: true });
@@ -358,14 +358,35 @@ test("DEBUG is rejected unless it was enabled at start-up", () => {
   expect(client.ask("DEBUG", "JMAP")).toMatch(/^-ERR DEBUG supports only SLEEP/);
 });
 
-test("functions are reported as unsupported", () => {
-  const { client } = world();
-  expect(client.ask("FUNCTION", "FLUSH")).toBe("OK");
-  expect(client.ask("FUNCTION", "LIST", "WITHCODE")).toEqual([]);
-  expect(client.ask("FUNCTION", "STATS")).toEqual(["running_script", null, "engines", []]);
-  expect(client.ask("FUNCTION", "DELETE", "a")).toBe("-ERR Library not found");
-  // Clients that have a fallback match on this text.
-  expect(client.ask("FCALL", "f", "0")).toMatch(/^-ERR unknown command 'FCALL'.*There are no functions/);
+test("COMMANDLOG has the slow log, and logs of large requests and large replies", () => {
+  const { client, pass } = world();
+  const entriesOf = (type: string): Shown[] =>
+    (client.ask("COMMANDLOG", "GET", "-1", type) as Shown[][]).map(([, , bytes, args]) => [
+      bytes as Shown,
+      (args as Shown[])[0] as Shown,
+    ]);
+  client.ask("CONFIG", "SET", "commandlog-request-larger-than", "1000", "commandlog-reply-larger-than", "1500");
+  for (const length of [10, 1_000, 2_000]) {
+    client.ask("SET", "k", "v".repeat(length));
+    client.ask("GET", "k");
+  }
+  pass(1);
+  client.ask("ECHO", "e".repeat(1_200));
+  expect(entriesOf("large-request")).toEqual([
+    [1_220, "echo"],
+    [2_028, "set"],
+    [1_028, "set"],
+  ]);
+  expect(entriesOf("LARGE-REPLY")).toEqual([[2_032, "get"]]);
+  client.ask("CONFIG", "SET", "commandlog-large-request-max-len", "1", "commandlog-execution-slower-than", "0");
+  expect(client.ask("COMMANDLOG", "LEN", "large-request")).toBe(1);
+  expect(client.ask("COMMANDLOG", "RESET", "large-reply")).toBe("OK");
+  expect(entriesOf("large-reply")).toEqual([]);
+  expect(client.ask("CONFIG", "GET", "slowlog-log-slower-than")).toEqual(["slowlog-log-slower-than", "0"]);
+  expect(client.ask("COMMANDLOG", "GET", "1", "slow")).toMatchObject([
+    { 3: ["config", "get", "slowlog-log-slower-than"] },
+  ]);
+  expect(client.ask("COMMANDLOG", "LEN", "other")).toMatch(/^-ERR type should be one of/);
 });
 
 test("unsupported administrative commands name the alternative", () => {

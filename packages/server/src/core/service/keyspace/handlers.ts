@@ -13,7 +13,9 @@ import {
 import { encodeLastSlot, RANDOM_KEY, SHARD_KEYS, SLOT_KEYS } from "../../execution/state-machine/index.ts";
 import type { NodeApi } from "../../node/index.ts";
 import { blockingHandlers } from "./blocking.ts";
+import { clusterScan } from "./cluster-scan.ts";
 import { flush, swap } from "./flush-and-swap.ts";
+import { functionHandlers } from "./functions.ts";
 import { KeysCommand, keysInSlot } from "./keys.ts";
 import { scan } from "./scan.ts";
 import { scriptHandlers } from "./scripts.ts";
@@ -136,9 +138,11 @@ export function keyspaceHandlers(
     ...blockingHandlers(node, randomBytes),
     "cluster|countkeysinslot": (args, client) => countInSlot(args, client, node),
     "cluster|getkeysinslot": (args, client) => keysInSlot(args, client, node),
+    clusterscan: (args, client) => clusterScan(args, client, node, uptimeMs),
     dbsize: (_, client) => size(client, node),
     flushall: (args, client) => flush(args, client, node, operations, true),
     flushdb: (args, client) => flush(args, client, node, operations, false),
+    ...functionHandlers(node),
     keys: (args, client) => keys.run(args, client),
     randomkey: (_, client) => randomKey(client, node, randomBytes),
     ...scriptHandlers(node),

@@ -1,6 +1,6 @@
 /**
- * keyspace: handlers for commands on the whole keyspace (SCAN, KEYS, DBSIZE, FLUSHALL, SCRIPT) and for blocking
- * commands. Each handler sends several requests to the shards.
+ * keyspace: handlers for commands on the whole keyspace (SCAN, KEYS, DBSIZE, FLUSHALL, SCRIPT, FUNCTION) and for
+ * blocking commands. Each handler sends several requests to the shards.
  *
  * Invariants
  * - A command on the whole keyspace reads in bounded batches, buffers a bounded reply, and finishes within a bounded
@@ -16,6 +16,7 @@ export { CollectedReply } from "./collected-reply.ts";
 export { isAtomicFor, mayCoordinate, recordCoordinatedWrite } from "./coordination.ts";
 export { executeOrCoordinate } from "./execute.ts";
 export { failureOf } from "./failure.ts";
+export { functionArguments } from "./functions.ts";
 export { keyspaceHandlers } from "./handlers.ts";
 export { checkScriptFlush } from "./scripts.ts";
 export { type KeyScope, type KeyspaceClient, sendToShard, sendToShards, shardsOf, slotsFor } from "./shards.ts";

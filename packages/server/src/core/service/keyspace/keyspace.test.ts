@@ -205,3 +205,18 @@ test("reads on the cluster port wait for a shard's leader, so no shard is omitte
   const down = "-CLUSTERDOWN The shard has no leader";
   expect(outcomes(NO_LEADER)).toEqual([down, down, down]);
 });
+
+test("CLUSTERSCAN covers all shards on the cluster port, and its cursor hashes to the next slot", () => {
+  const { client } = filled(true);
+  const [cursor, keys] = client.ask("CLUSTERSCAN", "0", "COUNT", "2") as [string, Shown[]];
+  expect(keys).toEqual(["bar", "{bar}2"]);
+  expect(keySlot(utf8Bytes(cursor))).toBe(8192);
+  expect(client.ask("CLUSTERSCAN", cursor)).toEqual(["0", ["foo"]]);
+  expect(client.ask("CLUSTERSCAN", "0", "SLOT", "5061", "TYPE", "string")).toEqual(["0", ["bar", "{bar}2"]]);
+  // The fake node ignores patterns, which shows that only the tag's slot is read.
+  expect(client.ask("CLUSTERSCAN", "0", "MATCH", "{bar}*")).toEqual(["0", ["bar", "{bar}2"]]);
+  expect(client.ask("CLUSTERSCAN", "0", "MATCH", "{bar}*", "SLOT", "12182")).toEqual(["0", []]);
+  expect(client.ask("CLUSTERSCAN", cursor, "SLOT", "3")).toBe("-ERR Cursor slot mismatch with SLOT argument");
+  expect(client.ask("CLUSTERSCAN", "0", "SLOT", "16384")).toBe("-ERR Invalid or out of range slot");
+  expect(client.ask("CLUSTERSCAN", "5")).toBe("-ERR Invalid cursor");
+});

@@ -48,8 +48,7 @@ const COUNT_DEFAULT = 10;
 
 const START: KeyPosition = { slot: 0 as Slot, place: 0 };
 
-interface ScanOptions {
-  readonly from: KeyPosition;
+export interface ScanOptions {
   readonly pattern: Uint8Array | undefined;
   readonly count: number;
   /** The TYPE option. */
@@ -58,16 +57,37 @@ interface ScanOptions {
   readonly isOfAllShards: boolean;
 }
 
+/** The slots that an iteration has yet to read, and the form of its cursors. */
+export interface Iteration {
+  readonly from: KeyPosition;
+  readonly lastSlot: number;
+  readonly cursorOf: (next: KeyPosition) => string;
+}
+
+const cursorOf = ({ place, slot }: KeyPosition): string => String(place * SLOT_COUNT + slot);
+
 /** Handles SCAN. `uptimeMs` is a monotonic clock. */
 export function scan(
-  args: readonly Uint8Array[],
+  [cursor, ...args]: readonly Uint8Array[],
   caller: KeyspaceClient,
   node: NodeApi,
   uptimeMs: () => number,
 ): Reply | AsyncReply {
+  const from = positionOf(cursor as Uint8Array);
+  if (from === undefined) return INVALID_CURSOR;
   const options = scanOptions(args, node.requestLimits);
   if ("type" in options) return options;
-  const { pattern, count, kind, isOfAllShards } = options;
+  return scanFrom({ from, lastSlot: SLOT_COUNT - 1, cursorOf }, options, caller, node, uptimeMs);
+}
+
+/** Returns the next keys of an iteration, behind the cursor for the keys after them. */
+export function scanFrom(
+  iteration: Iteration,
+  { pattern, count, kind, isOfAllShards }: ScanOptions,
+  caller: KeyspaceClient,
+  node: NodeApi,
+  uptimeMs: () => number,
+): AsyncReply {
   const client = isOfAllShards ? { redirect: false, stale: caller.stale, database: caller.database ?? 0 } : caller;
   const until = uptimeMs() + SCAN_MS;
   const keys: Uint8Array[] = [];
@@ -78,13 +98,15 @@ export function scan(
   const later = new AsyncReply(() => {
     gone = true;
   });
+  const finish = (next?: KeyPosition): void =>
+    later.complete(array([bulkText(next === undefined ? "0" : iteration.cursorOf(next)), array(keys.map(bulk))]));
   const take = (ranges: readonly ShardSlots[], found: readonly Uint8Array[], next: KeyPosition | undefined): void => {
     for (const key of found) {
       bytes += key.length;
       keys.push(key);
     }
     const enough = examined >= count || bytes >= SCAN_BYTES_MAX || reads >= SCAN_READS_MAX;
-    if (next === undefined || enough || uptimeMs() >= until) return later.complete(cursorAndKeys(next, keys));
+    if (next === undefined || enough || uptimeMs() >= until) return finish(next);
     readOn(ranges, next);
   };
   const readOn = (ranges: readonly ShardSlots[], from: KeyPosition): void => {
@@ -101,26 +123,27 @@ export function scan(
         else take(ranges, found, page.next);
       });
     });
-    if (!asked) later.complete(cursorAndKeys(undefined, keys));
+    if (!asked) finish();
   };
   slotsToRead(client, node, (ranges) => {
     if ("type" in ranges) later.complete(ranges);
-    else if (!gone) readOn(ranges, options.from);
+    else if (!gone) readOn(upTo(iteration.lastSlot, ranges), iteration.from);
   });
   return later;
 }
 
-const cursorAndKeys = (next: KeyPosition | undefined, keys: readonly Uint8Array[]): Reply =>
-  array([bulkText(next === undefined ? "0" : String(next.place * SLOT_COUNT + next.slot)), array(keys.map(bulk))]);
+const upTo = (lastSlot: number, ranges: readonly ShardSlots[]): ShardSlots[] =>
+  ranges
+    .filter(({ from }) => from <= lastSlot)
+    .map((range) => ({ ...range, to: Math.min(range.to, lastSlot) as Slot }));
 
-function scanOptions(args: readonly Uint8Array[], limits: RequestLimits): ScanOptions | Reply {
-  const from = positionOf(args[0] as Uint8Array);
-  if (from === undefined) return INVALID_CURSOR;
+/** Parses the arguments after the cursor. */
+export function scanOptions(args: readonly Uint8Array[], limits: RequestLimits): ScanOptions | Reply {
   let pattern: Uint8Array | undefined;
   let count = COUNT_DEFAULT;
   let kind: string | undefined;
   let isOfAllShards = false;
-  for (let at = 1; at < args.length; at += 2) {
+  for (let at = 0; at < args.length; at += 2) {
     const value = args[at + 1];
     if (value === undefined) return SYNTAX_ERROR;
     switch (word(args[at] as Uint8Array)) {
@@ -149,7 +172,7 @@ function scanOptions(args: readonly Uint8Array[], limits: RequestLimits): ScanOp
         return SYNTAX_ERROR;
     }
   }
-  return { from, pattern, count, kind, isOfAllShards };
+  return { pattern, count, kind, isOfAllShards };
 }
 
 const CURSOR = /^\d{1,20}$/;

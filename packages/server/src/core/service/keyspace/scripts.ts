@@ -17,10 +17,10 @@ import { failureOf } from "./failure.ts";
 import { errorAmong, sendToShard, sendToShards, shardsOf, slotsFor } from "./shards.ts";
 
 const BAD_FLUSH = err("SCRIPT FLUSH only support SYNC|ASYNC option");
-const NOT_BUSY = errorReply("NOTBUSY", "No scripts in execution right now.");
+export const NOT_BUSY: Reply = errorReply("NOTBUSY", "No scripts in execution right now.");
 const AGAIN = "Send the command again to apply it to all shards.";
 /** SCRIPT covers all shards even on the cluster port, because EVALSHA runs wherever its keys are. */
-const EVERYWHERE = { redirect: false, stale: false } as const;
+export const EVERYWHERE = { redirect: false, stale: false } as const;
 
 /** Validates the arguments of SCRIPT FLUSH. */
 export const checkScriptFlush = (args: readonly Uint8Array[]): Reply | undefined => checkFlushMode(args) && BAD_FLUSH;
@@ -50,6 +50,17 @@ export function scriptHandlers(node: NodeApi): NodeHandlers<unknown> {
       const later = new AsyncReply();
       sendToShards(EVERYWHERE, node, scripts.exists, args, shards(), (replies) => {
         later.complete(errorAmong(replies) ?? everywhere(args.length, [...replies.values()]));
+      });
+      return later;
+    },
+    "script|show": (args) => {
+      const later = new AsyncReply();
+      // EVAL stores its script in one shard only.
+      sendToShards(EVERYWHERE, node, scripts.show, args, shards(), (byShard) => {
+        const replies = [...byShard.values()];
+        const text = replies.find(({ type }) => type === "bulk");
+        const failure = replies.find((reply) => reply.type === "error" && reply.kind !== "NOSCRIPT");
+        later.complete(text ?? failure ?? (replies[0] as Reply));
       });
       return later;
     },

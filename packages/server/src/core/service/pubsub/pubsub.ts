@@ -190,6 +190,17 @@ export class PubSub {
     return this.#deliver(sharded, channel, message);
   }
 
+  /**
+   * Sends a message of the server itself to the clients of this node that have subscribed to exactly this channel. An
+   * application that subscribes to all channels by a pattern does not expect it.
+   */
+  announce(channel: Uint8Array, message: Uint8Array): void {
+    const subscribers = this.#channels.get(mapKeyOf(latin1(channel)));
+    if (subscribers === undefined) return;
+    this.#push(subscribers, new PushedMessage("message", channel, message));
+    this.#node.requestIteration();
+  }
+
   /** `channel` and `message` may be views of a buffer that is reused, so they are copied. */
   #deliver(sharded: boolean, channel: Uint8Array, message: Uint8Array): number {
     const byName = sharded ? this.#shardChannels : this.#channels;

@@ -1,4 +1,4 @@
-import type { CommandSpec, Reply } from "../../execution/commands/index.ts";
+import { type CommandSpec, type Reply, replyBytes } from "../../execution/commands/index.ts";
 import { type CommandStatistics, resultOfError } from "./command-statistics.ts";
 import type { SlowCommands } from "./slow-commands.ts";
 import type { TimedCommand, TimedRequest } from "./timed-command.ts";
@@ -16,6 +16,8 @@ export const SLOW_REPORTS_PER_TICK = 8;
  */
 const TIME_MASK = 0x7fff_ffff;
 const UNSET = -1;
+/** About the bytes that RESP adds to an argument. */
+const ARGUMENT_FRAME_BYTES = 8;
 /** The array of completed requests is reused between iterations unless it has grown beyond this length. */
 const COMPLETED_CAPACITY_MAX = 4_096;
 
@@ -30,6 +32,8 @@ export class CommandTimer {
   readonly #slow: SlowCommands;
   /** The tokens that are left for reporting slow commands. */
   #slowTokens: number = SLOW_REPORTS_MAX;
+  /** Large commands have a bucket of their own, so that they are also logged on an overloaded node. */
+  #largeTokens: number = SLOW_REPORTS_MAX;
   /** The arrival time of all commands until the next iteration ends. It is unset until the first of them arrives. */
   #arrivalUs: number = UNSET;
   /**
@@ -77,10 +81,21 @@ export class CommandTimer {
     this.#slow.add(command, durationUs);
   }
 
-  /** Counts a command that the node handled itself, and reports it if it was slow. */
+  #reportIfLarge(command: TimedCommand, reply: Reply): void {
+    const { args, spec } = command;
+    let requestBytes = spec.name.length + ARGUMENT_FRAME_BYTES * (args.length + 1);
+    for (let at = 0; at < args.length; at += 1) requestBytes += (args[at] as Uint8Array).length;
+    const bytes = replyBytes(reply);
+    if (!this.#slow.isLarge(requestBytes, bytes) || this.#largeTokens === 0) return;
+    this.#largeTokens -= 1;
+    this.#slow.addLarge(command, requestBytes, bytes);
+  }
+
+  /** Counts a command that the node handled itself, and reports it if it was slow or large. */
   completedLocally(command: TimedCommand, reply: Reply, durationUs: number): void {
     this.countLocal(command.spec, reply, durationUs);
     if (durationUs >= this.#slow.thresholdUs) this.#reportSlow(command, durationUs);
+    this.#reportIfLarge(command, reply);
   }
 
   /** Counts a command that the node handled itself, without a check for slowness. MULTI is an example. */
@@ -90,6 +105,7 @@ export class CommandTimer {
 
   onTick(): void {
     this.#slowTokens = Math.min(SLOW_REPORTS_MAX, this.#slowTokens + SLOW_REPORTS_PER_TICK);
+    this.#largeTokens = Math.min(SLOW_REPORTS_MAX, this.#largeTokens + SLOW_REPORTS_PER_TICK);
   }
 
   onIterationEnd(): void {
@@ -116,6 +132,7 @@ export class CommandTimer {
     const durationUs = (nowUs - request.arrivedUs) & TIME_MASK;
     request.count(this.#statistics, durationUs);
     if (durationUs >= slowUs) this.#reportSlow(request, durationUs);
+    this.#reportIfLarge(request, request.reply);
   }
 
   /** Called after the connections have parsed their buffered commands. The next command gets a new arrival time. */

@@ -4,15 +4,15 @@
  * Invariants
  * - Counters only increase, because Prometheus interprets a decrease as a restart. CONFIG RESETSTAT stores a baseline.
  * - The clock is read twice per event-loop iteration, not for each command.
- * - The slow log is bounded in its length, in the size of an entry, and in the rate at which entries are added.
+ * - Each command log is bounded in its length, in the size of an entry, and in the rate at which entries are added.
  *
  * It does not: render INFO, SLOWLOG or LATENCY (`admin/` does), or handle connections.
  */
+export { type CommandLog, SLOWLOG_LENGTH_MAX } from "./command-log.ts";
 export { type CommandResult, CommandStatistic, CommandStatistics, resultOfError } from "./command-statistics.ts";
 export { CommandTimer, recordReply } from "./command-timer.ts";
 export { type Counts, ResetBaseline } from "./counts.ts";
 export type { LatencyEvent } from "./latency-monitor.ts";
 export { redactedCommand } from "./redacted-command.ts";
 export { SlowCommands, type SlowThresholds } from "./slow-commands.ts";
-export { SLOWLOG_LENGTH_MAX } from "./slow-log.ts";
 export type { Sender, TimedCommand, TimedRequest } from "./timed-command.ts";

@@ -1,7 +1,7 @@
 import type { DurationHistogram } from "../../base/index.ts";
+import { CommandLog } from "./command-log.ts";
 import { LatencyMonitor } from "./latency-monitor.ts";
 import { redactedCommand } from "./redacted-command.ts";
-import { SlowLog } from "./slow-log.ts";
 import type { TimedCommand } from "./timed-command.ts";
 
 /** The current thresholds. CONFIG SET can change them at any time. */
@@ -9,13 +9,22 @@ export interface SlowThresholds {
   /** Commands that take at least this long are added to the slow log. -1 disables the slow log. */
   readonly slowlogSlowerThanUs: number;
   readonly slowlogLength: number;
+  /** Requests and replies of at least these sizes are added to their logs. -1 disables a log. */
+  readonly largeRequestBytes: number;
+  readonly largeReplyBytes: number;
+  readonly largeRequestLogLength: number;
+  readonly largeReplyLogLength: number;
   /** Events that take at least this long are recorded by the latency monitor. 0 disables the monitor. */
   readonly latencyThresholdMs: number;
 }
 
-/** Feeds slow commands, and slow work of the node itself, into the slow log and the latency monitor. */
+const reaches = (value: number, threshold: number): boolean => value >= threshold && threshold >= 0;
+
+/** Feeds slow and large commands into the command logs, and slow commands and slow work into the latency monitor. */
 export class SlowCommands {
-  readonly log: SlowLog = new SlowLog();
+  readonly log: CommandLog = new CommandLog();
+  readonly largeRequests: CommandLog = new CommandLog();
+  readonly largeReplies: CommandLog = new CommandLog();
   readonly latency: LatencyMonitor = new LatencyMonitor();
   readonly #thresholds: SlowThresholds;
   readonly #wallMs: () => number;
@@ -36,15 +45,39 @@ export class SlowCommands {
     return Math.min(slowlogUs, latencyUs);
   }
 
-  add({ spec, args, owner }: TimedCommand, durationUs: number): void {
+  /** Whether `addLarge` has to be called. */
+  isLarge(requestBytes: number, replyBytes: number): boolean {
+    const { largeRequestBytes, largeReplyBytes } = this.#thresholds;
+    return reaches(requestBytes, largeRequestBytes) || reaches(replyBytes, largeReplyBytes);
+  }
+
+  addLarge(command: TimedCommand, requestBytes: number, replyBytes: number): void {
+    const { largeRequestBytes, largeReplyBytes, largeRequestLogLength, largeReplyLogLength } = this.#thresholds;
+    if (reaches(requestBytes, largeRequestBytes))
+      this.#addTo(this.largeRequests, largeRequestLogLength, command, requestBytes);
+    if (reaches(replyBytes, largeReplyBytes)) this.#addTo(this.largeReplies, largeReplyLogLength, command, replyBytes);
+  }
+
+  #addTo(log: CommandLog, lengthMax: number, { spec, args, owner }: TimedCommand, value: number): void {
+    const shown = { atSeconds: Math.floor(this.#wallMs() / 1000), value, args: redactedCommand(spec, args) };
+    log.add({ ...shown, address: owner.socket.remoteAddress, name: owner.name }, lengthMax);
+  }
+
+  /** Call this after the lengths of the logs have been changed. */
+  trimLogs(): void {
+    const { slowlogLength, largeRequestLogLength, largeReplyLogLength } = this.#thresholds;
+    this.log.trim(slowlogLength);
+    this.largeRequests.trim(largeRequestLogLength);
+    this.largeReplies.trim(largeReplyLogLength);
+  }
+
+  add(command: TimedCommand, durationUs: number): void {
+    const { spec } = command;
     // Such a command is slow only because its client asked it to wait.
     if (spec.flags.includes("skip_slowlog")) return;
     const { slowlogSlowerThanUs, slowlogLength, latencyThresholdMs } = this.#thresholds;
     const wallMs = this.#wallMs();
-    if (slowlogSlowerThanUs >= 0 && durationUs >= slowlogSlowerThanUs) {
-      const shown = { atSeconds: Math.floor(wallMs / 1000), durationUs, args: redactedCommand(spec, args) };
-      this.log.add({ ...shown, address: owner.socket.remoteAddress, name: owner.name }, slowlogLength);
-    }
+    if (reaches(durationUs, slowlogSlowerThanUs)) this.#addTo(this.log, slowlogLength, command, durationUs);
     if (latencyThresholdMs > 0 && durationUs >= latencyThresholdMs * 1_000) {
       this.latency.add(spec.flags.includes("fast") ? "fast-command" : "command", durationUs / 1000, wallMs);
     }

@@ -1,6 +1,7 @@
 import { batchWorkOf, DATABASES, handlingWorkOf, mark, slot as toSlot } from "../../../base/index.ts";
 import type { FoundKey } from "../../../storage/store/index.ts";
 import { bulk, errorReply, NEEDS_COORDINATOR, NOT_RESIDENT, type Reply, versionOf } from "../../commands/index.ts";
+import { updateTo } from "../../scripting/index.ts";
 import type { CommandState } from "../command-state.ts";
 import type { CommandView } from "../entry.ts";
 import type { CommandGuard, ShardFeature, SystemRowWriter } from "../feature.ts";
@@ -96,7 +97,11 @@ export class ParticipantFeature implements ShardFeature<Operation>, CommandGuard
     if (held.prepared === undefined) held.lock(lock, bytes);
     const keyCounts = Array.from({ length: DATABASES }, (_, database) => counts.keysIn(databases.numberOf(database)));
     const scriptBytesLeft = this.#state.texts.pinnableBytes;
-    return bulk(LOCK_REPLY_CODEC.encode({ logTimeMs: context.nowMs, keyCounts, scriptBytesLeft, lists }));
+    const { current } = this.#state.libraries;
+    const ofLibraries = { libraryVersion: current.version, libraries: lock.wantsLibraries && updateTo(current) };
+    return bulk(
+      LOCK_REPLY_CODEC.encode({ logTimeMs: context.nowMs, keyCounts, scriptBytesLeft, lists, ...ofLibraries }),
+    );
   }
 
   prepare(prepare: Prepare, bytes: Uint8Array): Result {

@@ -1,6 +1,7 @@
 import { DATABASES, databaseOf, hashSlotOf, inDatabase, isInRange, mark, type SlotRange } from "../../../base/index.ts";
 import type { RowNeed } from "../../../storage/store/index.ts";
 import { bulk, errorReply, NEEDS_COORDINATOR, NOT_RESIDENT, OK, type Reply } from "../../commands/index.ts";
+import { updateTo } from "../../scripting/index.ts";
 import type { CommandState } from "../command-state.ts";
 import type { CommandView } from "../entry.ts";
 import type { CommandGuard, ShardFeature, SystemRowWriter } from "../feature.ts";
@@ -175,6 +176,7 @@ export class SlotMoveFeature implements ShardFeature<Operation>, CommandGuard, S
         ...NO_CHANGES,
         values,
         scripts,
+        libraries: updateTo(this.#state.libraries.current),
         acquisition: { transfer, chunks: chunk, slots, sessions, ...context.pages.counters },
       },
     };

@@ -6,7 +6,7 @@ import { flushDatabase, swapDatabases } from "../features/databases.ts";
 import { ScriptAction, type ScriptChange, type ShardChanges } from "./changes.ts";
 
 /**
- * Applies a committed batch's changes to keys and scripts, all at once. No limit applies, because other shards have
+ * Applies a committed batch's changes to keys, scripts and functions, all at once. No limit applies, because other shards have
  * applied their part. Returns false, without effect, if rows that it replaces are not in memory.
  */
 export function applyChanges(state: CommandState, changes: ShardChanges, place: number): boolean {
@@ -28,6 +28,7 @@ export function applyChanges(state: CommandState, changes: ShardChanges, place: 
   context.install(rows);
   for (const [one, other] of changes.swaps) swapDatabases(state, one, other, place);
   for (const change of changes.scripts) applyScriptChange(texts, change);
+  if (changes.libraries !== undefined) state.libraries.update(changes.libraries);
   return true;
 }
 

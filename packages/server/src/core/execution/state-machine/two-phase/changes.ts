@@ -2,6 +2,7 @@ import { type ByteReader, type ByteWriter, latin1, latin1Bytes, ShortInput, type
 import type { UnlinkedPage } from "../../../storage/btree/index.ts";
 import { newRow, type RowKind } from "../../../storage/store/index.ts";
 import { type Reply, type RowChange, replyBytes } from "../../commands/index.ts";
+import { type LibraryUpdate, readLibraryUpdate, writeLibraryUpdate } from "../../scripting/index.ts";
 import type { CommandOrigin } from "../entry.ts";
 import {
   type Acquisition,
@@ -70,6 +71,7 @@ export interface ShardChanges {
   /** The shard gives slots away, or gets some. */
   readonly release?: Release | undefined;
   readonly acquisition?: Acquisition | undefined;
+  readonly libraries?: LibraryUpdate | undefined;
 }
 
 export const NO_CHANGES: ShardChanges = { flushes: [], values: [], rows: [], swaps: [], scripts: [], replies: [] };
@@ -155,6 +157,7 @@ export function writeChanges(out: ByteWriter, changes: ShardChanges): void {
   writeList(out, changes.replies, writeSessionReply);
   writeOptional(out, changes.release, writeRelease);
   writeOptional(out, changes.acquisition, writeAcquisition);
+  writeOptional(out, changes.libraries, writeLibraryUpdate);
 }
 
 /** The result holds views of the input. */
@@ -167,4 +170,5 @@ export const readChanges = (input: ByteReader): ShardChanges => ({
   replies: readList(input, readSessionReply),
   release: readOptional(input, readRelease),
   acquisition: readOptional(input, readAcquisition),
+  libraries: readOptional(input, readLibraryUpdate),
 });

@@ -34,6 +34,18 @@ const changes: ShardChanges = {
   swaps: [[0, 15]],
   scripts: [{ action: 2, sha: "ab", text: utf8Bytes("return 1") }],
   replies: [stored],
+  libraries: {
+    version: 3,
+    kept: ["old"],
+    added: [
+      {
+        name: "new",
+        sha: "cd",
+        code: utf8Bytes("#!lua"),
+        functions: [{ name: "f", flags: 1, description: utf8Bytes("d") }],
+      },
+    ],
+  },
 };
 
 const sample = <Message>(codec: Codec<Message>, message: Message) => [codec as Codec<unknown>, message] as const;

@@ -17,6 +17,8 @@ export interface LockCheck {
   blocksKey(slot: Slot, key: Uint8Array): boolean;
   /** Whether a command that lists or counts keys must not run. */
   blocksKeyspace(): boolean;
+  /** Whether a command that uses the function libraries must not run. */
+  blocksLibraries(): boolean;
 }
 
 /** The lock check of reads. It records what the running read has met. */
@@ -45,6 +47,12 @@ export class ReadLockCheck implements LockCheck {
   blocksKeyspace(): boolean {
     this.#hasMetChange ||= this.#batch.changesKeys;
     return this.#batch.changesKeys;
+  }
+
+  blocksLibraries(): boolean {
+    const isBlocked = this.#batch.blocksLibraries();
+    this.#hasMetChange ||= isBlocked;
+    return isBlocked;
   }
 
   /**
@@ -106,6 +114,12 @@ export class HeldBatch implements LockCheck {
 
   blocksKeyspace(): boolean {
     return true;
+  }
+
+  /** A shard that gives away its last slots takes no part in later changes, even before it has applied the handover. */
+  blocksLibraries(): boolean {
+    const changes = this.prepared?.changes;
+    return changes?.libraries !== undefined || changes?.release !== undefined;
   }
 
   /** The slot has the clients' number of its database. */

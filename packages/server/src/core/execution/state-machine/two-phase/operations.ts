@@ -14,6 +14,7 @@ import {
 } from "../../../base/index.ts";
 import type { FoundKey } from "../../../storage/store/index.ts";
 import type { Reply } from "../../commands/index.ts";
+import { type LibraryUpdate, readLibraryUpdate, writeLibraryUpdate } from "../../scripting/index.ts";
 import { readRange, readSlotReport, type SlotReport, writeRange, writeSlotReport } from "../moves/format.ts";
 import { decodeReply, encodeReply } from "../reply.ts";
 import {
@@ -51,15 +52,18 @@ export interface Lock {
   readonly listed: readonly number[];
   /** All keys of these slots, in all databases. */
   readonly range?: SlotRange | undefined;
+  /** The reply must contain the function libraries. */
+  readonly wantsLibraries?: true | undefined;
 }
 
 export const LOCK_CODEC: Codec<Lock> = codec<Lock>(
-  (out, { batch, keys, isWholeShard, listed, range }) => {
+  (out, { batch, keys, isWholeShard, listed, range, wantsLibraries }) => {
     writeBatchId(out, batch);
     writeList(out, keys, writeSlotKey);
     writeFlag(out, isWholeShard);
     writeList(out, listed, (_, database) => out.u8(database));
     writeOptional(out, range, writeRange);
+    writeFlag(out, wantsLibraries === true);
   },
   (input) => ({
     batch: readBatchId(input),
@@ -67,6 +71,7 @@ export const LOCK_CODEC: Codec<Lock> = codec<Lock>(
     isWholeShard: readFlag(input),
     listed: readList(input, readDatabase),
     range: readOptional(input, readRange),
+    wantsLibraries: readFlag(input) || undefined,
   }),
 );
 
@@ -78,6 +83,9 @@ export interface LockReply {
   readonly scriptBytesLeft: number;
   /** The keys of each listed database that have not expired by log time, or null if too many of them are long. */
   readonly lists: readonly (readonly FoundKey[] | null)[];
+  readonly libraryVersion: number;
+  /** All function libraries, if the lock wants them. */
+  readonly libraries?: LibraryUpdate | undefined;
 }
 
 function writeFoundKey(out: ByteWriter, { slot, key, expiresAtMs }: FoundKey): void {
@@ -92,7 +100,7 @@ const readFoundKey = (input: ByteReader): FoundKey => ({
 });
 
 export const LOCK_REPLY_CODEC: Codec<LockReply> = codec<LockReply>(
-  (out, { logTimeMs, keyCounts, scriptBytesLeft, lists }) => {
+  (out, { logTimeMs, keyCounts, scriptBytesLeft, lists, libraryVersion, libraries }) => {
     out.u64(logTimeMs);
     for (const count of keyCounts) out.u64(count);
     out.u64(scriptBytesLeft);
@@ -100,12 +108,16 @@ export const LOCK_REPLY_CODEC: Codec<LockReply> = codec<LockReply>(
       writeFlag(out, keys !== null);
       if (keys !== null) writeList(out, keys, writeFoundKey);
     });
+    out.u64(libraryVersion);
+    writeOptional(out, libraries, writeLibraryUpdate);
   },
   (input) => ({
     logTimeMs: input.u64(),
     keyCounts: Array.from({ length: DATABASES }, () => input.u64()),
     scriptBytesLeft: input.u64(),
     lists: readList(input, () => (readFlag(input) ? readList(input, readFoundKey) : null)),
+    libraryVersion: input.u64(),
+    libraries: readOptional(input, readLibraryUpdate),
   }),
 );
 

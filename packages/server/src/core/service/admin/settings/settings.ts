@@ -19,6 +19,10 @@ type NumberField =
   | "clientsMax"
   | "slowlogSlowerThanUs"
   | "slowlogLength"
+  | "largeRequestBytes"
+  | "largeReplyBytes"
+  | "largeRequestLogLength"
+  | "largeReplyLogLength"
   | "latencyThresholdMs";
 
 /** The validated values of one CONFIG SET. */
@@ -42,6 +46,11 @@ export class Settings {
   /** Commands that take at least this long are added to the slow log. -1 disables the slow log. */
   slowlogSlowerThanUs = 10_000;
   slowlogLength = 128;
+  /** Requests and replies of at least these sizes are added to their logs. -1 disables a log. */
+  largeRequestBytes: number = 1024 * 1024;
+  largeReplyBytes: number = 1024 * 1024;
+  largeRequestLogLength = 128;
+  largeReplyLogLength = 128;
   /** Events that take at least this long are recorded by the latency monitor. 0 disables the monitor. */
   latencyThresholdMs = 0;
   /** The percentiles that INFO latencystats shows. */
@@ -93,12 +102,20 @@ export class Settings {
       accept: (text) => integerProblem(text, BigInt(least), BigInt(most)) ?? (() => void (this[field] = Number(text))),
     });
     const timeout: readonly [number, number] = [0, CLIENT_TIMEOUT_SECONDS_MAX];
+    const threshold: readonly [number, number] = [-1, Number.MAX_SAFE_INTEGER];
+    const length: readonly [number, number] = [0, SLOWLOG_LENGTH_MAX];
     return [
       number("timeout", timeout, "timeoutSeconds"),
       number("tcp-keepalive", timeout, "tcpKeepaliveSeconds"),
       number("maxclients", [1, CONNECTIONS_MAX], "clientsMax"),
-      number("slowlog-log-slower-than", [-1, Number.MAX_SAFE_INTEGER], "slowlogSlowerThanUs"),
-      number("slowlog-max-len", [0, SLOWLOG_LENGTH_MAX], "slowlogLength"),
+      number("slowlog-log-slower-than", threshold, "slowlogSlowerThanUs"),
+      number("slowlog-max-len", length, "slowlogLength"),
+      number("commandlog-execution-slower-than", threshold, "slowlogSlowerThanUs"),
+      number("commandlog-slow-execution-max-len", length, "slowlogLength"),
+      number("commandlog-request-larger-than", threshold, "largeRequestBytes"),
+      number("commandlog-large-request-max-len", length, "largeRequestLogLength"),
+      number("commandlog-reply-larger-than", threshold, "largeReplyBytes"),
+      number("commandlog-large-reply-max-len", length, "largeReplyLogLength"),
       number("latency-monitor-threshold", [0, Number.MAX_SAFE_INTEGER], "latencyThresholdMs"),
       {
         names: ["latency-tracking-info-percentiles"],

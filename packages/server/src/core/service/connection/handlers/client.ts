@@ -197,6 +197,7 @@ function tracking([given, ...options]: readonly Uint8Array[]): Reply {
 export const clientHandlers = (shared: SharedState): NodeHandlers<Client> => ({
   "client|caching": () =>
     err("CLIENT CACHING can be called only when the client is in tracking mode with OPTIN or OPTOUT mode enabled"),
+  "client|capa": () => OK,
   "client|getname": (_, { name }) => (name === "" ? NIL : bulkText(name)),
   "client|getredir": () => integer(-1),
   "client|id": (_, { id }) => integer(id),

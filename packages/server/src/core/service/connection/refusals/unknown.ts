@@ -12,7 +12,6 @@ import {
 } from "../../../execution/commands/index.ts";
 import { missingFor } from "./missing-types.ts";
 
-const NO_FUNCTIONS = "There are no functions: EVAL and EVALSHA run the same code as scripts.";
 const SAVED = "Nothing has to be saved: every acknowledged write is already on the disks of a majority of replicas.";
 const LEADERS =
   "Leaders are elected automatically. To add a node, start it with --join; to remove one, run `sherd cluster remove`.";
@@ -35,15 +34,13 @@ const REFUSED: ReadonlyMap<string, ErrorReply> = new Map([
   ["psync", err("PSYNC is not supported: nodes replicate with Raft, on a separate port.")],
   ["sync", err("SYNC is not supported: nodes replicate with Raft, on a separate port.")],
 ]);
-/** Clients look for `unknown command` to detect that functions or a data type are missing, and then fall back. */
-const FUNCTIONS: ReadonlySet<string> = new Set(["fcall", "fcall_ro"]);
 
 /** Returns the error for a command that is not in the command table. */
 export function unknownCommandError(name: Uint8Array, args: readonly Uint8Array[]): ErrorReply {
   const known = REFUSED.get(word(name));
   if (known !== undefined) return known;
   const unknown = unknownCommand(name, args);
-  const missing = FUNCTIONS.has(word(name)) ? NO_FUNCTIONS : missingFor(name);
+  const missing = missingFor(name);
   return missing === undefined ? unknown : errorReply(unknown.kind, `${unknown.text}. ${missing}`);
 }
 

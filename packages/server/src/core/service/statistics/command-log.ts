@@ -1,27 +1,27 @@
 import { utf8Bytes } from "../../base/index.ts";
 
-/** The maximum of `slowlog-max-len`. An entry takes up to 5 KiB. */
+/** The maximum of `slowlog-max-len` and of the lengths of the other logs. An entry takes up to 5 KiB. */
 export const SLOWLOG_LENGTH_MAX = 10_000;
 /** The maximum number of arguments in an entry, as in Redis. */
 export const SLOWLOG_ARGS_MAX = 32;
 /** The maximum number of bytes that an entry keeps of an argument, as in Redis. */
 export const SLOWLOG_ARG_BYTES_MAX = 128;
 
-export interface SlowCommand {
+export interface LoggedCommand {
   /** Ids are never reused, not even after SLOWLOG RESET. */
   readonly id: number;
   readonly atSeconds: number;
-  /** The time from arrival to reply. */
-  readonly durationUs: number;
+  /** The microseconds from arrival to reply, or the size of a large request or reply in bytes. */
+  readonly value: number;
   readonly args: readonly Uint8Array[];
   readonly address: string;
   readonly name: string;
 }
 
-/** The most recent slow commands. Arguments are truncated as in Redis, so an entry takes a few kilobytes at most. */
-export class SlowLog {
+/** The latest slow or large commands. Arguments are truncated as in Redis, so an entry takes a few kilobytes at most. */
+export class CommandLog {
   /** Oldest first. */
-  readonly #entries: SlowCommand[] = [];
+  readonly #entries: LoggedCommand[] = [];
   #nextId = 0;
 
   get length(): number {
@@ -29,7 +29,7 @@ export class SlowLog {
   }
 
   /** Copies `entry.args`. */
-  add(entry: Omit<SlowCommand, "id">, lengthMax: number): void {
+  add(entry: Omit<LoggedCommand, "id">, lengthMax: number): void {
     this.#entries.push({ ...entry, args: truncateArgs(entry.args), id: this.#nextId });
     this.#nextId += 1;
     this.trim(lengthMax);
@@ -40,7 +40,7 @@ export class SlowLog {
   }
 
   /** Returns up to `count` entries, newest first. */
-  latest(count: number): SlowCommand[] {
+  latest(count: number): LoggedCommand[] {
     return this.#entries.slice(Math.max(0, this.#entries.length - count)).reverse();
   }
 

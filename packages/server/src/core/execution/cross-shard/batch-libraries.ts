@@ -1,0 +1,85 @@
+import type { GroupId } from "../../base/index.ts";
+import { Libraries, type LibraryStore } from "../commands/index.ts";
+import { type LibraryUpdate, updated, updateTo, type VersionedLibraries } from "../scripting/index.ts";
+import type { RunningRequest, Shards } from "./types.ts";
+import type { UndoLog } from "./undo-log.ts";
+import type { WholeKeyspace } from "./whole-keyspace.ts";
+
+/**
+ * The coordinator's copy of the libraries, which lasts for one term. It needs no validation: a shard has sent it through
+ * its log, only the coordinator changes libraries, and a batch cannot commit once there is a successor.
+ */
+export interface LibraryCache {
+  current?: VersionedLibraries | undefined;
+}
+
+interface Dependencies {
+  readonly libraryCache: LibraryCache;
+  readonly shards: Shards;
+  readonly running: RunningRequest;
+  readonly undo: UndoLog;
+  readonly whole: WholeKeyspace;
+}
+
+/** The function libraries as the requests of a batch see and change them. */
+export class BatchLibraries implements LibraryStore {
+  /** The shard that must be asked for its libraries before the next pass. */
+  wantedFrom: GroupId | undefined;
+  readonly #deps: Dependencies;
+  /** The libraries after each change of the batch. */
+  readonly #changes: Libraries[] = [];
+
+  constructor(deps: Dependencies) {
+    this.#deps = deps;
+  }
+
+  read(): Libraries | undefined {
+    const { libraryCache, running } = this.#deps;
+    return this.#changes.at(-1) ?? libraryCache.current?.libraries ?? this.#miss(running.home);
+  }
+
+  /** Shards differ only if one has been recreated after a loss. A change starts from the newest version, and repairs that. */
+  lock(): Libraries | undefined {
+    const { whole, libraryCache } = this.#deps;
+    if (!whole.require()) return undefined;
+    const [group, version] = [...whole.libraryVersions].reduce((newest, one) => (one[1] > newest[1] ? one : newest));
+    return (libraryCache.current?.version ?? -1) < version ? this.#miss(group) : this.read();
+  }
+
+  replace(libraries: Libraries): void {
+    const { shards, running, undo } = this.#deps;
+    for (const group of shards.all) running.written.add(group);
+    undo.push(this.#changes, libraries);
+  }
+
+  #miss(source: GroupId): undefined {
+    this.#deps.running.hasMissed = true;
+    this.wantedFrom = source;
+    return undefined;
+  }
+
+  /** Takes the reply of the shard `wantedFrom`. */
+  take(all: LibraryUpdate): void {
+    this.wantedFrom = undefined;
+    this.#deps.libraryCache.current = updated(Libraries.NONE, all);
+  }
+
+  /** The libraries after the batch, if it changes them. */
+  get #result(): VersionedLibraries | undefined {
+    const [libraries, base] = [this.#changes.at(-1), this.#deps.libraryCache.current];
+    return libraries && base && { version: base.version + 1, libraries };
+  }
+
+  updateFor(group: GroupId): LibraryUpdate | undefined {
+    const { whole, libraryCache } = this.#deps;
+    const [result, base] = [this.#result, libraryCache.current];
+    if (result === undefined) return undefined;
+    return updateTo(result, whole.libraryVersions.get(group) === base?.version ? base?.libraries : undefined);
+  }
+
+  /** Call this once, when the batch has committed. */
+  commit(): void {
+    const { libraryCache } = this.#deps;
+    libraryCache.current = this.#result ?? libraryCache.current;
+  }
+}

@@ -1,0 +1,29 @@
+import { LEVEL_3, type Level } from "../../base/index.ts";
+import { type CommandSpec, commandByName } from "../commands/index.ts";
+
+/** The commands of release 0.2.0. This list must never change. */
+const NAMES_OF_LEVEL_2: ReadonlySet<string> = new Set(
+  `acl append asking auth bitcount bitfield bitfield_ro bitop bitpos blmove blmpop blpop brpop brpoplpush bzmpop
+  bzpopmax bzpopmin client cluster command config copy dbsize debug decr decrby del discard echo eval eval_ro
+  evalsha evalsha_ro exec exists expire expireat expiretime flushall flushdb function get getbit getdel getex
+  getrange getset hdel hello hexists hexpire hexpireat hexpiretime hget hgetall hgetdel hgetex hincrby
+  hincrbyfloat hkeys hlen hmget hmset hpersist hpexpire hpexpireat hpexpiretime hpttl hrandfield hscan hset hsetex
+  hsetnx hstrlen httl hvals incr incrby incrbyfloat info keys lastsave latency lcs lindex linsert llen lmove lmpop
+  lolwut lpop lpos lpush lpushx lrange lrem lset ltrim memory mget module monitor move mset msetnx multi object
+  persist pexpire pexpireat pexpiretime ping psetex psubscribe pttl publish pubsub punsubscribe quit randomkey
+  readonly readwrite rename renamenx reset role rpop rpoplpush rpush rpushx sadd scan scard script sdiff
+  sdiffstore select set setbit setex setnx setrange sherd.close sherd.forward sherd.once sherd.open sherd.scripts
+  sinter sintercard sinterstore sismember slowlog smembers smismember smove spop spublish srandmember srem sscan
+  ssubscribe strlen subscribe substr sunion sunionstore sunsubscribe swapdb time touch ttl type unlink unsubscribe
+  unwatch wait waitaof watch xack xadd xautoclaim xclaim xdel xgroup xinfo xlen xpending xrange xread xreadgroup
+  xrevrange xsetid xtrim zadd zcard zcount zdiff zdiffstore zincrby zinter zintercard zinterstore zlexcount zmpop
+  zmscore zpopmax zpopmin zrandmember zrange zrangebylex zrangebyscore zrangestore zrank zrem zremrangebylex
+  zremrangebyrank zremrangebyscore zrevrange zrevrangebylex zrevrangebyscore zrevrank zscan zscore zunion
+  zunionstore`.split(/\s+/),
+);
+
+/** Finds a command that a script calls. A script can observe which commands exist, so that depends on its level. */
+export function commandKnownAt(level: Level, name: Uint8Array): CommandSpec | undefined {
+  const spec = commandByName(name);
+  return spec === undefined || level >= LEVEL_3 || NAMES_OF_LEVEL_2.has(spec.name) ? spec : undefined;
+}

@@ -1,0 +1,39 @@
+import { expect, test } from "vitest";
+import { bytesEqual, LEVEL_3, latin1, latin1Bytes } from "../../base/index.ts";
+import { ScriptEngine } from "./engine.ts";
+import type { LoadedLibrary, LuaRuntime } from "./runtime.ts";
+import { readModule, testEngine } from "./testing/engine.ts";
+
+const newRuntime = (): LuaRuntime => new ScriptEngine(readModule, latin1).at(LEVEL_3);
+
+function load(runtime: LuaRuntime, top: string, lines: string[] = []): LoadedLibrary["result"] {
+  const code = latin1Bytes(`#!lua name=l\n${top}\nredis.register_function('f', function() end)`);
+  return runtime.loadLibrary(code, (_, text) => void lines.push(latin1(text))).result;
+}
+
+test("a replica that has never seen a library builds the same image as the node that loaded it", () => {
+  const busy = newRuntime();
+  load(busy, "local t = {} for i = 1, 1000 do t[i] = {i} end");
+  load(busy, "return nil + 1");
+  const lines: string[] = [];
+  const loaded = load(busy, "local t = {[{}] = 1, [{}] = 2} redis.log(redis.LOG_NOTICE, 'loading')", lines);
+  if ("type" in loaded) throw new Error("the library is valid");
+  expect(bytesEqual(newRuntime().imageOf(loaded.library), loaded.image)).toBe(true);
+  expect(lines).toEqual(["loading"]);
+});
+
+test("a library of 1 MiB loads", () => {
+  const helper = (at: number): string =>
+    `m.f${at} = function(a, b) if a > ${at} then return redis.call('hget', a, 'field${at}') end return b .. '${"x".repeat(120)}' end`;
+  const top = `local m = {}\n${Array.from({ length: 5_000 }, (_, at) => helper(at)).join("\n")}`;
+  expect(top.length).toBeGreaterThan(1024 * 1024);
+  expect(load(newRuntime(), top)).toHaveProperty("library.name", "l");
+});
+
+test("a library that loops or needs too much memory is refused", () => {
+  expect(load(testEngine.at(LEVEL_3), "while true do end")).toMatchObject({
+    text: expect.stringContaining("FUNCTION LOAD timeout"),
+  });
+  const large = load(newRuntime(), "local t = {} for i = 1, 1.1e6 do t[i] = i end");
+  expect(large).toMatchObject({ text: expect.stringContaining("needs more than 16777216 bytes") });
+});

@@ -1,0 +1,60 @@
+import { ByteReader, ByteWriter } from "../../base/index.ts";
+import { Libraries } from "../commands/index.ts";
+import {
+  type LibraryUpdate,
+  NEVER_LOADED,
+  readLibrary,
+  updated,
+  type VersionedLibraries,
+  writeLibrary,
+} from "./library-format.ts";
+
+/** This row has a u64 version. */
+const VERSION_ROW = "functions";
+/** A library's row is named by this prefix and the library's name. */
+const PREFIX = "function:";
+
+interface SystemRows {
+  system(name: string): Uint8Array | undefined;
+  systemNames(prefix: string): readonly string[];
+}
+
+/** A shard's copy of the cluster's function libraries. It is replicated state, which only the coordinator changes. */
+export class StoredLibraries {
+  current: VersionedLibraries = NEVER_LOADED;
+  /** What the system rows contain. */
+  #saved: VersionedLibraries;
+
+  constructor(rows: SystemRows) {
+    const version = rows.system(VERSION_ROW);
+    if (version !== undefined) {
+      const stored = rows.systemNames(PREFIX).flatMap((name) => rows.system(name) ?? []);
+      const libraries = new Libraries(stored.map((bytes) => readLibrary(new ByteReader(bytes))));
+      this.current = { version: new ByteReader(version).u64(), libraries };
+    }
+    this.#saved = this.current;
+  }
+
+  /** A handover of slots brings the libraries of the source, which the destination usually has already. */
+  update(update: LibraryUpdate): void {
+    if (update.version > this.current.version) this.current = updated(this.current.libraries, update);
+  }
+
+  /** Writes or removes the rows of the libraries that have changed since the last call. */
+  writeChanges(put: (name: string, bytes: Uint8Array) => void, remove: (name: string) => void): void {
+    if (this.#saved === this.current) return;
+    const { version, libraries } = this.current;
+    const saved = this.#saved.libraries;
+    for (const { name } of saved.all) if (libraries.named(name) === undefined) remove(PREFIX + name);
+    for (const library of libraries.all) {
+      if (saved.named(library.name) === library) continue;
+      const out = new ByteWriter();
+      writeLibrary(out, library);
+      put(PREFIX + library.name, out.copy());
+    }
+    const out = new ByteWriter(8);
+    out.u64(version);
+    put(VERSION_ROW, out.copy());
+    this.#saved = this.current;
+  }
+}

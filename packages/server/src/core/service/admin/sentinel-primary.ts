@@ -1,0 +1,69 @@
+import { LEADERLESS_HOLD_MS, META_GROUP, type NodeId, utf8Bytes } from "../../base/index.ts";
+import type { NodeApi } from "../../node/index.ts";
+import type { NodeInfo } from "../../replication/cluster/index.ts";
+import type { PubSub } from "../pubsub/index.ts";
+
+/** The name under which clients look for the cluster. Sentinel's examples and most clients' defaults use it. */
+export const PRIMARY_NAME = "mymaster";
+const SWITCH_CHANNEL = utf8Bytes("+switch-master");
+
+type Node = Pick<NodeApi, "id" | "map" | "nowMs" | "leaderOf" | "isUp" | "onTick">;
+
+const addressOf = ({ addresses }: NodeInfo): string => `${addresses.host} ${addresses.respPort}`;
+
+/**
+ * Chooses the node that clients of Sentinel should use, and announces changes to this node's subscribers. Any node could
+ * serve them, but some clients follow all sentinels at once, so the nodes have to agree. They name the leader of the meta
+ * group, which also has a quorum on its side.
+ */
+export class SentinelPrimary {
+  readonly #node: Node;
+  readonly #pubsub: Pick<PubSub, "announce">;
+  /** The primary that subscribers know of. */
+  #announced: NodeInfo | undefined;
+  /** This node has named itself during an election, so some client may have to be corrected. */
+  #hasNamedItself = false;
+  #leaderlessSinceMs: number | undefined;
+
+  constructor(node: Node, pubsub: Pick<PubSub, "announce">) {
+    this.#node = node;
+    this.#pubsub = pubsub;
+    node.onTick(() => void this.#followLeader());
+  }
+
+  /**
+   * Returns the node to name to a client. During an election that is this node, which holds commands until the election
+   * is over. If it takes too long, this node may be cut off from the quorum, and the client should ask another one.
+   */
+  choose(): NodeInfo | undefined {
+    const leader = this.#followLeader();
+    const { id, map, nowMs } = this.#node;
+    if (leader !== undefined || nowMs - (this.#leaderlessSinceMs as number) > LEADERLESS_HOLD_MS) return leader;
+    this.#hasNamedItself = true;
+    return map.nodes.get(id);
+  }
+
+  get isElected(): boolean {
+    return this.#followLeader() !== undefined;
+  }
+
+  isReachable(id: NodeId): boolean {
+    return id === this.#node.id || this.#node.isUp(id);
+  }
+
+  #followLeader(): NodeInfo | undefined {
+    const node = this.#node;
+    const id = node.leaderOf(META_GROUP)?.node;
+    const leader = id !== undefined && this.isReachable(id) ? node.map.nodes.get(id) : undefined;
+    this.#leaderlessSinceMs = leader === undefined ? (this.#leaderlessSinceMs ?? node.nowMs) : undefined;
+    if (leader === undefined || (leader === this.#announced && !this.#hasNamedItself)) return leader;
+    const known = [this.#announced, this.#hasNamedItself ? node.map.nodes.get(node.id) : undefined];
+    const former = known.find((one) => one !== undefined && addressOf(one) !== addressOf(leader));
+    if (former !== undefined) {
+      this.#pubsub.announce(SWITCH_CHANNEL, utf8Bytes(`${PRIMARY_NAME} ${addressOf(former)} ${addressOf(leader)}`));
+    }
+    this.#announced = leader;
+    this.#hasNamedItself = false;
+    return leader;
+  }
+}

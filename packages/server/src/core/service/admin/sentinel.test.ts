@@ -1,0 +1,77 @@
+import { expect, test } from "vitest";
+import { LEADERLESS_HOLD_MS, type NodeId, term } from "../../base/index.ts";
+import type { Shown } from "../connection/testing/fake-client.ts";
+import { hexId } from "../connection/testing/fake-node.ts";
+import { world } from "../connection/testing/world.ts";
+
+const HOSTS = ["10.0.0.1", "10.0.0.2", "10.0.0.3"];
+
+/** Returns the first of three nodes. The test chooses the leader and the nodes that are down, by their numbers. */
+function sentinel() {
+  const made = world({ nodes: HOSTS.map((host) => ({ host, clusterPort: 7379 })) });
+  const { node, client, another, after } = made;
+  const down = new Set<NodeId>();
+  node.isUp = (id) => !down.has(id);
+  const elect = (number: number): void => {
+    node.leaderOf = () => ({ node: hexId(number), term: term(4), keys: 0 });
+    after(10);
+  };
+  elect(2);
+  const [subscriber, application] = [another(), another()];
+  subscriber.ask("SUBSCRIBE", "+switch-master");
+  application.ask("PSUBSCRIBE", "*");
+  const address = (): Shown => client.ask("SENTINEL", "get-master-addr-by-name", "mymaster");
+  const switched = (from: number, to: number): Shown => [
+    "message",
+    "+switch-master",
+    `mymaster ${HOSTS[from - 1]} ${6378 + from} ${HOSTS[to - 1]} ${6378 + to}`,
+  ];
+  return { ...made, down, elect, subscriber, application, address, switched };
+}
+
+const field = (fields: Shown | undefined, name: string): Shown | undefined =>
+  (fields as Shown[])[(fields as Shown[]).indexOf(name) + 1];
+
+test("the primary is the meta group's leader, and the other nodes are sentinels", () => {
+  const { client, down, address } = sentinel();
+  expect(address()).toEqual([HOSTS[1], "6380"]);
+  const [primary] = client.ask("SENTINEL", "MASTERS") as Shown[];
+  expect(["name", "ip", "flags", "num-other-sentinels"].map((name) => field(primary, name))).toEqual([
+    "mymaster",
+    HOSTS[1],
+    "master",
+    "2",
+  ]);
+  expect(client.ask("SENTINEL", "PRIMARY", "mymaster")).toEqual(primary);
+  down.add(hexId(3));
+  const others = client.ask("SENTINEL", "SENTINELS", "mymaster") as Shown[];
+  expect(others.map((one) => [field(one, "ip"), field(one, "flags")])).toEqual([
+    [HOSTS[1], "sentinel"],
+    [HOSTS[2], "s_down,sentinel,disconnected"],
+  ]);
+  expect(client.ask("SENTINEL", "REPLICAS", "mymaster")).toEqual([]);
+  expect(client.ask("SENTINEL", "get-master-addr-by-name", "other")).toBe(null);
+  expect(client.ask("SENTINEL", "MASTER", "other")).toMatch(/^-ERR No such master with that name.*mymaster/);
+});
+
+test("a new primary is announced once, only to the subscribers of the channel, and not to other nodes", () => {
+  const { node, elect, after, subscriber, application, switched } = sentinel();
+  elect(3);
+  after(10);
+  expect(subscriber.take()).toEqual([switched(2, 3)]);
+  expect([application.take(), node.published]).toEqual([[], []]);
+});
+
+test("during an election a node names itself and corrects that later, but not if it stays without a leader", () => {
+  const { client, down, after, subscriber, address, switched } = sentinel();
+  down.add(hexId(2));
+  expect(address()).toEqual([HOSTS[0], "6379"]);
+  after(LEADERLESS_HOLD_MS + 1);
+  expect(address()).toBe(null);
+  expect(field(client.ask("SENTINEL", "MASTER", "mymaster"), "flags")).toContain("s_down");
+  expect(client.ask("SENTINEL", "CKQUORUM", "mymaster")).toMatch(/^-NOQUORUM/);
+  down.clear();
+  after(10);
+  expect(subscriber.take()).toEqual([switched(1, 2)]);
+  expect(client.ask("SENTINEL", "CKQUORUM", "mymaster")).toMatch(/^OK 3 usable/);
+});

@@ -1,0 +1,68 @@
+import type { Slot } from "../../base/index.ts";
+import {
+  AsyncReply,
+  array,
+  type CommandSpec,
+  err,
+  functionDump,
+  functionStats,
+  functions,
+  isWrite,
+  LIBRARY_NOT_FOUND,
+  Libraries,
+  type NodeHandler,
+  type NodeHandlers,
+  OK,
+  type Reply,
+  repetitionArgument,
+} from "../../execution/commands/index.ts";
+import type { NodeApi } from "../../node/index.ts";
+import { mayCoordinate, recordCoordinatedWrite } from "./coordination.ts";
+import { EVERYWHERE, NOT_BUSY } from "./scripts.ts";
+import { type KeyspaceClient, sendToShard } from "./shards.ts";
+
+const NEEDS_UPGRADE = err(
+  "functions cannot be loaded while the cluster works with the formats of an older version. Upgrade all nodes and finish the upgrade, or use EVAL.",
+);
+
+/** Until the cluster has a coordinator, it has no libraries either. */
+const WITHOUT_COORDINATOR: ReadonlyMap<CommandSpec, Reply> = new Map([
+  [functions.load, NEEDS_UPGRADE],
+  [functions.restore, NEEDS_UPGRADE],
+  [functions.delete, LIBRARY_NOT_FOUND],
+  [functions.flush, OK],
+  [functions.list, array([])],
+  [functions.stats, functionStats(Libraries.NONE)],
+  [functions.dump, functionDump(Libraries.NONE)],
+]);
+
+/** Returns the arguments of one of the internal commands `functions` for those that a client has given. */
+export const functionArguments = (
+  spec: CommandSpec,
+  args: readonly Uint8Array[],
+  mayRepeat: boolean,
+): readonly Uint8Array[] => (isWrite(spec) ? [repetitionArgument(mayRepeat), ...args] : args);
+
+/** Every shard has all libraries. So the coordinator changes them, and the shard of slot 0 answers reads. */
+const handlerOf =
+  (spec: CommandSpec, node: NodeApi): NodeHandler<KeyspaceClient> =>
+  (given, client) => {
+    const args = functionArguments(spec, given, client.redirect);
+    const refusal = spec.check?.(args);
+    if (refusal !== undefined) return refusal;
+    if (!mayCoordinate(EVERYWHERE, node)) return WITHOUT_COORDINATOR.get(spec) as Reply;
+    const later = new AsyncReply();
+    const complete = (reply: Reply): void => later.complete(reply);
+    if (isWrite(spec)) {
+      const shards = node.map.shards.map(({ group }) => group);
+      recordCoordinatedWrite(client, node, shards);
+      node.coordinate({ ...EVERYWHERE, spec, args, slot: 0 as Slot, complete });
+    } else sendToShard(EVERYWHERE, node, spec, 0 as Slot, args, complete);
+    return later;
+  };
+
+/** Returns the handlers of FUNCTION, which covers the whole cluster on both ports. */
+export const functionHandlers = (node: NodeApi): NodeHandlers<KeyspaceClient> => ({
+  ...Object.fromEntries(Object.values(functions).map((spec) => [spec.name, handlerOf(spec, node)])),
+  "function|kill": () => NOT_BUSY,
+});
