@@ -1,6 +1,11 @@
 // Runs once before all tests. The comparisons with Redis and Valkey are skipped where those are not installed;
 // with SHERD_REQUIRE_REDIS=1, which CI sets, the run fails instead.
-import { redisVersion, valkeyVersion } from "../packages/server/src/core/execution/commands/testing/redis.ts";
+import {
+  REDIS_8,
+  redis8Version,
+  redisVersion,
+  valkeyVersion,
+} from "../packages/server/src/core/execution/commands/testing/redis.ts";
 import { installed } from "../packages/server/src/front/testing/installed.ts";
 
 export function setup(): void {
@@ -9,6 +14,7 @@ export function setup(): void {
     ...(redisVersion() === undefined ? ["redis-server 7"] : []),
     ...(valkeyVersion() === undefined ? ["valkey-server 9"] : []),
     ...["redis-cli", "redis-benchmark"].filter((program) => !installed(program)),
+    ...(redis8Version() === undefined ? [REDIS_8] : []),
   ];
   if (missing.length === 0) return;
   throw new Error(

@@ -42,6 +42,10 @@ const CLUSTER_WIDE_COMMANDS: ReadonlySet<string> = new Set([
   "SCAN",
 ]);
 
+/** These commands name further keys, or patterns of keys, after one of `KEY_OPTIONS`. */
+const COMMANDS_WITH_KEY_OPTIONS: ReadonlySet<string> = new Set(["SORT", "SORT_RO", "GEORADIUS", "GEORADIUSBYMEMBER"]);
+const KEY_OPTIONS = /^(?:BY|GET|STORE|STOREDIST)$/i;
+
 /** Routes arbitrary commands. The server's reply to COMMAND gives each command's key positions and flags. */
 export class CommandTable {
   readonly #requests: Requests;
@@ -73,7 +77,9 @@ export class CommandTable {
     if (key !== undefined && spec?.flags.has("blocking")) return () => this.#blocking.run(key, args, options);
     if (key !== undefined) {
       const slot = slotOf(key);
-      const spansSlots = keys.some((other) => slotOf(other) !== slot);
+      const spansSlots = COMMANDS_WITH_KEY_OPTIONS.has(name)
+        ? args.slice(2).some((arg) => KEY_OPTIONS.test(textOf(arg)))
+        : keys.some((other) => slotOf(other) !== slot);
       return this.#requests.run({ key, args, writes: !reads, spansSlots }, (reply) => reply, options);
     }
     return sendToAnyNode(

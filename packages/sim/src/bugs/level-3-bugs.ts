@@ -3,6 +3,7 @@ import type { CommandContext } from "sherd/core/execution/commands";
 import { replaceMethods, type Sabotage } from "../node/index.ts";
 import type { Bug } from "./bug.ts";
 import { functionBugs } from "./function-bugs.ts";
+import { sortBugs } from "./sort-bugs.ts";
 import { inSpaces } from "./store-bugs.ts";
 
 /** Runs the named commands with a context in which `change` overrides some members. */
@@ -73,4 +74,5 @@ export const level3Bugs: readonly Bug[] = [
     foundBySeed: 2n,
   },
   ...functionBugs,
+  ...sortBugs,
 ];

@@ -1,4 +1,4 @@
-import { latin1Bytes } from "sherd/core/base";
+import { groupId, latin1Bytes } from "sherd/core/base";
 import { allCommands, type CommandSpec, validateCommand } from "sherd/core/execution/commands";
 import { expect, test } from "vitest";
 import { Random } from "../world/index.ts";
@@ -13,6 +13,6 @@ test.each(COMMANDS)("most generated %s commands are valid", (name) => {
     new CommandGenerator(random, vocabularyOf(COMMANDS)).command(name).slice(1),
   );
   expect(
-    made.filter((args) => typeof validateCommand(spec, args.map(latin1Bytes)) === "number").length,
+    made.filter((args) => typeof validateCommand(spec, args.map(latin1Bytes), () => groupId(1)) === "number").length,
   ).toBeGreaterThan(50);
 });

@@ -2,13 +2,14 @@ import { allCommands } from "sherd/core/execution/commands";
 import type { Random } from "../world/index.ts";
 import { SCRIPTS, scriptName } from "./scripts.ts";
 import { STREAM_ARGUMENTS } from "./stream-arguments.ts";
+import { TYPE_ARGUMENTS } from "./type-arguments.ts";
 import { VALUE_ARGUMENTS } from "./value-arguments.ts";
 
 const TAGS = 8;
 const ANY_SLOTS_PROBABILITY = 0.3;
 const NAMES = ["a", "b", "c"] as const;
 /** Each collection type has its own keys, so that most commands find a value of the right type. */
-const FAMILIES = ["hash", "list", "set", "sorted-set", "stream"] as const;
+const FAMILIES = ["hash", "list", "set", "sorted-set", "stream", "hyperloglog", "geo"] as const;
 /** All keys that `CommandGenerator` can generate. */
 export const FUZZED_KEYS: ReadonlySet<string> = new Set(
   Array.from({ length: TAGS }, (_, tag) => [...NAMES, ...FAMILIES].map((name) => `{any:${tag}}${name}`)).flat(),
@@ -54,6 +55,11 @@ export class CommandGenerator {
   key(): string {
     const isOwn = this.#family !== undefined && this.#random.chance(0.8);
     return (this.#tag ?? this.#drawTag()) + (isOwn ? this.#family : this.#random.pick(NAMES));
+  }
+
+  /** Returns a key that usually holds a collection of this family. */
+  keyOf(family: string): string {
+    return (this.#tag ?? this.#drawTag()) + family;
   }
 
   keys(): string[] {
@@ -142,19 +148,25 @@ const keyAndValue: Arguments = (draw) => [draw.key(), draw.value()];
 const keyAndNumber: Arguments = (draw) => [draw.key(), draw.number()];
 const fromTo: Arguments = (draw) => [draw.key(), draw.offset(), draw.offset()];
 const twoKeys: Arguments = (draw) => [draw.key(), draw.key()];
+const condition: Arguments = (draw) =>
+  draw.below(2) === 0 ? [draw.one("ifeq", "ifne"), draw.number()] : [draw.one("ifdeq", "ifdne"), "0".repeat(16)];
 const CONDITIONS = [["nx"], ["xx"], ["gt"], ["lt"]] as const;
 
 /** The argument generators of commands that need more than keys. Some arguments are invalid on purpose. */
 const ARGUMENTS: Readonly<Record<string, Arguments>> = {
   ...VALUE_ARGUMENTS,
   ...STREAM_ARGUMENTS,
+  ...TYPE_ARGUMENTS,
   append: keyAndValue,
+  bitcount: (draw) => [draw.key(), ...draw.maybe([draw.place()])],
   bitfield: (draw) => [draw.key(), ...draw.fields()],
   bitfield_ro: (draw) => [draw.key(), "get", "u8", draw.offset()],
   bitop: (draw) => [draw.one("and", "or", "xor"), draw.key(), ...draw.keys()],
   bitpos: (draw) => [draw.key(), draw.one("0", "1")],
   copy: (draw) => [draw.key(), draw.key(), ...draw.maybe(["replace"], ["db", draw.database(), "replace"])],
   decrby: keyAndNumber,
+  delex: (draw) => [draw.key(), ...draw.maybe(condition(draw))],
+  delifeq: keyAndValue,
   eval: (draw) => [draw.script(), ...draw.scripted()],
   eval_ro: (draw) => [draw.script(), ...draw.scripted()],
   evalsha: (draw) => [scriptName(draw.script()), ...draw.scripted()],
@@ -171,6 +183,10 @@ const ARGUMENTS: Readonly<Record<string, Arguments>> = {
   incrbyfloat: (draw) => [draw.key(), draw.one("0.5", "-3.25", "1e2")],
   lcs: twoKeys,
   mset: pairs,
+  msetex: (draw) => {
+    const given = draw.pairs();
+    return [String(given.length / 2), ...given, ...draw.maybe(["px", draw.ms()], ["nx"], ["xx", "keepttl"])];
+  },
   msetnx: pairs,
   move: (draw) => [draw.key(), draw.database()],
   pexpire: (draw) => [draw.key(), draw.ms(), ...draw.maybe(...CONDITIONS)],
@@ -180,7 +196,7 @@ const ARGUMENTS: Readonly<Record<string, Arguments>> = {
   renamenx: twoKeys,
   set: (draw) => [
     ...keyAndValue(draw),
-    ...draw.maybe(["px", draw.ms()], ["keepttl"], ["get"], ["nx"], ["xx", "keepttl", "get"]),
+    ...draw.maybe(["px", draw.ms()], ["keepttl"], ["get"], ["nx"], ["xx", "keepttl", "get"], condition(draw)),
   ],
   setbit: (draw) => [draw.key(), draw.offset(), draw.one("0", "1")],
   setex: (draw) => [draw.key(), draw.seconds(), draw.value()],

@@ -31,12 +31,19 @@ const trimming = (draw: CommandGenerator): string[] =>
     ? ["maxlen", ...draw.maybe(["~"]), draw.one("0", "20", "150")]
     : ["minid", ...draw.maybe(["~"]), id(draw)];
 
+const policy = (draw: CommandGenerator): readonly string[] => draw.maybe(["delref"], ["acked"]);
+function deletion(draw: CommandGenerator): string[] {
+  const given = ids(draw);
+  return [...policy(draw), "ids", String(given.length), ...given];
+}
+
 /** The argument generators of the stream commands. */
 export const STREAM_ARGUMENTS: Readonly<Record<string, Arguments>> = {
   xack: (draw) => [...keyAndGroup(draw), ...ids(draw)],
+  xackdel: (draw) => [...keyAndGroup(draw), ...deletion(draw)],
   xadd: (draw) => [
     draw.key(),
-    ...(draw.below(4) === 0 ? trimming(draw) : []),
+    ...(draw.below(4) === 0 ? [...trimming(draw), ...policy(draw)] : []),
     draw.one("*", `${THEN}-*`),
     ...fields(draw),
   ],
@@ -48,6 +55,7 @@ export const STREAM_ARGUMENTS: Readonly<Record<string, Arguments>> = {
     ...draw.maybe(["force"], ["justid"], ["idle", "1000"], ["retrycount", "5", "force"]),
   ],
   xdel: (draw) => [draw.key(), ...ids(draw)],
+  xdelex: (draw) => [draw.key(), ...deletion(draw)],
   "xgroup|create": (draw) => [...keyAndGroup(draw), draw.one("0", "$", id(draw)), ...draw.maybe(["mkstream"])],
   "xgroup|createconsumer": keyAndConsumer,
   "xgroup|delconsumer": keyAndConsumer,
@@ -57,7 +65,7 @@ export const STREAM_ARGUMENTS: Readonly<Record<string, Arguments>> = {
   "xinfo|stream": (draw) => [draw.key(), ...draw.maybe(["full"], ["full", "count", "0"])],
   xpending: (draw) => [...keyAndGroup(draw), ...draw.maybe(["-", "+", "50"], [id(draw), "+", "5", consumer(draw)])],
   xrange: (draw) => [draw.key(), from(draw), to(draw), ...count(draw)],
-  xread: (draw) => [...count(draw), ...wait(draw), ...streams(draw, "0", "$")],
+  xread: (draw) => [...count(draw), ...wait(draw), ...streams(draw, "0", "$", "+")],
   xreadgroup: (draw) => [
     "group",
     group(draw),
@@ -69,5 +77,5 @@ export const STREAM_ARGUMENTS: Readonly<Record<string, Arguments>> = {
   ],
   xrevrange: (draw) => [draw.key(), to(draw), from(draw), ...count(draw)],
   xsetid: (draw) => [draw.key(), `${THEN}-${ENTRIES}`],
-  xtrim: (draw) => [draw.key(), ...trimming(draw)],
+  xtrim: (draw) => [draw.key(), ...trimming(draw), ...policy(draw)],
 };

@@ -118,7 +118,7 @@ export const VALUE_ARGUMENTS: Readonly<Record<string, Arguments>> = {
   zrevrangebylex: (draw) => [draw.key(), "+", "-"],
   zrevrangebyscore: (draw) => [draw.key(), "inf", score(draw)],
   zrevrank: keyAndMember,
-  zscan: scan,
+  zscan: (draw) => [...scan(draw), ...draw.maybe(["noscores"])],
   zscore: keyAndMember,
   zunion: (draw) => [...counted(draw), ...draw.maybe(...weights)],
   zunionstore: (draw) => [draw.key(), ...counted(draw), ...draw.maybe(...weights)],
@@ -140,7 +140,7 @@ export const VALUE_ARGUMENTS: Readonly<Record<string, Arguments>> = {
   hpexpiretime: justFields,
   hpttl: justFields,
   hrandfield: random,
-  hscan: scan,
+  hscan: (draw) => [...scan(draw), ...draw.maybe(["novalues"])],
   hset: fields,
   hsetex: (draw) => [
     draw.key(),

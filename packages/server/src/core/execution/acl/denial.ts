@@ -1,5 +1,5 @@
 import { KEY_BYTES_MAX, latin1, latin1Bytes, utf8 } from "../../base/index.ts";
-import { arityFits, type CommandSpec, channelsOf, keysOf } from "../commands/index.ts";
+import { arityFits, type CommandSpec, channelsOf, type ErrorReply, err, keysOf } from "../commands/index.ts";
 import { commandsOf } from "./known-commands.ts";
 import type { User } from "./user.ts";
 
@@ -8,6 +8,8 @@ export interface Denial {
   readonly reason: "command" | "key" | "channel";
   /** The command, key or channel, as latin1. A name that exceeds the maximum length is truncated. */
   readonly object: string;
+  /** The error to reply with, if Redis does not use NOPERM for this denial. */
+  readonly reply?: ErrorReply;
 }
 
 /** True for commands that any client may run, with or without authentication. */
@@ -29,6 +31,8 @@ export function denialOf(
   if (user.keys !== undefined) {
     const key = deniedKey(user.keys, spec, args, nameBytesMax);
     if (key !== undefined) return { reason: "key", object: key };
+    const derived = derivedKeysDenial(user.keys, spec, args, nameBytesMax);
+    if (derived !== undefined) return derived;
   }
   if (user.channels !== undefined) {
     const channel = deniedChannel(user.channels, spec, args, nameBytesMax);
@@ -59,6 +63,23 @@ function deniedKey(
     if (!mayUse(patterns, name, useOf(spec, args, at))) return name;
   }
   return undefined;
+}
+
+/** As in Redis, a command whose keys depend on stored data requires the permission to read all keys. */
+function derivedKeysDenial(
+  patterns: NonNullable<User["keys"]>,
+  spec: CommandSpec,
+  args: readonly Uint8Array[],
+  nameBytesMax: number,
+): Denial | undefined {
+  if (spec.derivedKeysIn === undefined || spec.check?.(args) !== undefined) return undefined;
+  const [first] = spec.derivedKeysIn(args);
+  if (first === undefined || patterns.some(({ text, read }) => read && text === "*")) return undefined;
+  return {
+    reason: "key",
+    object: `${latin1(first.prefix.subarray(0, nameBytesMax))}*`,
+    reply: err(`${first.option} option of SORT denied due to insufficient ACL permissions.`),
+  };
 }
 
 function mayUse(patterns: NonNullable<User["keys"]>, key: string, use: Use): boolean {

@@ -1,9 +1,6 @@
 import { allCommands, type CommandSpec, categoriesOf } from "../commands/index.ts";
 
-/**
- * All ACL categories of Redis, including those without a command in this version, because rules written for Redis use
- * them.
- */
+/** All ACL categories of Redis. */
 export const categoryNames: readonly string[] = [
   "keyspace",
   "read",

@@ -77,8 +77,9 @@ test("no message and no rule quotes a password", () => {
   expect(rulesOf(">secret")).not.toContain("secret");
 });
 
-test("Redis categories that sherd lacks are accepted", () => {
-  expect(readUser({ name: "a", rules: rulesOf("+@geo") }).commands.size).toBe(0);
+test("a category grants the commands of its family", () => {
+  const { commands } = readUser({ name: "a", rules: rulesOf("+@hyperloglog") });
+  expect([...commands].map(({ name }) => name)).toEqual(["pfadd", "pfcount", "pfmerge"]);
 });
 
 test("rules from a newer version: unknown commands are ignored, and any other unknown rule disables the user", () => {

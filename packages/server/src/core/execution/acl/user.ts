@@ -13,6 +13,7 @@ export interface StoredUser {
 
 /** A pattern of keys that a user may access. */
 interface KeyPattern {
+  readonly text: string;
   readonly glob: Glob;
   readonly read: boolean;
   readonly write: boolean;
@@ -60,7 +61,7 @@ export function readUser({ name, rules }: StoredUser): User {
     nopass: read.nopass,
     passwords: read.passwords,
     commands: read.commands(),
-    keys: read.allKeys ? undefined : read.keys.map(({ text, ...may }) => ({ ...may, glob: new Glob(text) })),
+    keys: read.allKeys ? undefined : read.keys.map((pattern) => ({ ...pattern, glob: new Glob(pattern.text) })),
     channels: read.allChannels ? undefined : read.channels.map((text) => ({ text, glob: new Glob(text) })),
   };
 }

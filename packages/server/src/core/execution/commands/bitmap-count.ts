@@ -161,7 +161,6 @@ function count(context: CommandContext, slot: Slot, args: readonly Uint8Array[])
 }
 
 function checkCount(args: readonly Uint8Array[]): Reply | undefined {
-  if (args.length === 2) return SYNTAX_ERROR;
   const range = rangeOf(args, 1, "end");
   return "type" in range ? range : undefined;
 }
@@ -202,7 +201,7 @@ function checkFind(args: readonly Uint8Array[]): Reply | undefined {
 export const bitmapCountCommands: readonly CommandSpec[] = defineCommands("bitmap", [
   {
     name: "bitcount",
-    syntax: "BITCOUNT key [start end [BYTE | BIT]]",
+    syntax: "BITCOUNT key [start [end [BYTE | BIT]]]",
     summary: "Counts the set bits in a string, or in a range of its bytes or bits.",
     since: "2.6.0",
     complexity: "O(N) for a string of N bytes",
@@ -214,6 +213,7 @@ export const bitmapCountCommands: readonly CommandSpec[] = defineCommands("bitma
     keyUses: ["RO access"],
     replies: ["integer"],
     check: checkCount,
+    checkBelowLevel3: (args) => (args.length === 2 ? SYNTAX_ERROR : checkCount(args)),
     isReplySelfContained: true,
     run: count,
   },

@@ -13,7 +13,7 @@ type Optional<Field extends keyof CommandSpec> = Partial<Pick<CommandSpec, Field
 export type FixedLevel = 1 | 2 | 3;
 
 /** Where a command's keys are among its arguments. */
-export type KeyLayout = Mandatory<"keys"> & Optional<"keysIn" | "keyCount" | "keyWord">;
+export type KeyLayout = Mandatory<"keys"> & Optional<"keysIn" | "keyCount" | "keyWord" | "keySpecs">;
 
 type ClientCommand = Mandatory<"name" | "syntax" | "summary" | "since" | "arity" | "flags"> &
   Optional<"aclCategories" | "tips">;
@@ -26,6 +26,7 @@ export type ShardCommand = ClientCommand &
     | "levelWith"
     | "shownFlags"
     | "hasUndeclaredKeys"
+    | "derivedKeysIn"
     | "blocks"
     | "check"
     | "checkFromLevel3"
@@ -132,6 +133,8 @@ function createSpec(fields: Mandatory<"name" | "family" | "arity" | "flags"> & P
     keysIn: fields.keysIn,
     keyCount: fields.keyCount,
     keyWord: fields.keyWord,
+    keySpecs: fields.keySpecs,
+    derivedKeysIn: fields.derivedKeysIn,
     keyUses: fields.keyUses ?? [],
     hasUndeclaredKeys: fields.hasUndeclaredKeys,
     channels: fields.channels,

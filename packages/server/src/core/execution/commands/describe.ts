@@ -1,4 +1,5 @@
 import { FAMILIES } from "./families.ts";
+import type { KeySpec } from "./key-specs.ts";
 import { array, bulkText, integer } from "./replies.ts";
 import type { CommandSpec, KeyPositions, Reply } from "./types.ts";
 import { keysOf } from "./validate.ts";
@@ -22,14 +23,7 @@ export function commandEntry(spec: CommandSpec): Reply {
     integer(step),
     set(categoriesOf(spec).map(simple)),
     array((spec.tips ?? []).map(bulkText)),
-    // The keys counted by `numkeys` come after all other keys.
-    array(
-      keyRangesOf(spec).map((use, at, uses) =>
-        spec.keyWord === undefined
-          ? keySpecification(use, at === uses.length - 1 ? spec.keyCount : undefined)
-          : keysAfterKeyword(use.flags, spec.keyWord),
-      ),
-    ),
+    array(keySpecificationsOf(spec)),
     array((spec.subcommands ?? []).map(commandEntry)),
   ]);
 }
@@ -78,89 +72,52 @@ export function categoriesOf(spec: CommandSpec): string[] {
   return categories;
 }
 
-function keySpecification({ flags, first, last, step }: KeyRange, keyCount?: number): Reply {
-  if (keyCount !== undefined) return countedKeys(flags, keyCount);
-  return map([
-    ["flags", set(flags.map(simple))],
+/** One of the two steps of a key specification: where the search for keys begins, and how it finds them. */
+const searchStep = (type: string, fields: Readonly<Record<string, number | string>>): Reply =>
+  map([
+    ["type", bulkText(type)],
     [
-      "begin_search",
-      map([
-        ["type", bulkText("index")],
-        ["spec", map([["index", integer(first)]])],
-      ]),
-    ],
-    [
-      "find_keys",
-      map([
-        ["type", bulkText("range")],
-        // Redis counts `lastkey` from the first key here. A negative value counts from the end in both notations.
-        [
-          "spec",
-          map([
-            ["lastkey", integer(last < 0 ? last : last - first)],
-            ["keystep", integer(step)],
-            ["limit", integer(0)],
-          ]),
-        ],
-      ]),
+      "spec",
+      map(
+        Object.entries(fields).map(([name, value]) => [
+          name,
+          typeof value === "number" ? integer(value) : bulkText(value),
+        ]),
+      ),
     ],
   ]);
+
+const UNKNOWN = searchStep("unknown", {});
+const atIndex = (index: number): Reply => searchStep("index", { index });
+const afterKeyword = (keyword: string, startfrom: number): Reply => searchStep("keyword", { keyword, startfrom });
+/** `lastkey` counts from the first key, or if negative from the end. With a `limit` of 2, half the range are keys. */
+const inRange = (lastkey: number, keystep: number, limit = 0): Reply =>
+  searchStep("range", { lastkey, keystep, limit });
+const counted = (keystep: number): Reply => searchStep("keynum", { keynumidx: 0, firstkey: 1, keystep });
+
+const specification = (flags: readonly string[], begin: Reply, find: Reply): Reply =>
+  map([
+    ["flags", set(flags.map(simple))],
+    ["begin_search", begin],
+    ["find_keys", find],
+  ]);
+
+function declaredSpecification({ use, at, countedStep, afterWord, from = 1 }: KeySpec): Reply {
+  const flags = use.split(" ");
+  if (afterWord !== undefined) return specification(flags, afterKeyword(afterWord, from), inRange(0, 1));
+  if (at === undefined) return specification(flags, UNKNOWN, UNKNOWN);
+  return specification(flags, atIndex(at), countedStep === undefined ? inRange(0, 1) : counted(countedStep));
 }
 
-/** Returns the key specification for keys that follow a `numkeys` argument. */
-function countedKeys(flags: readonly string[], at: number): Reply {
-  const places = [
-    ["keynumidx", integer(0)],
-    ["firstkey", integer(1)],
-    ["keystep", integer(1)],
-  ] as const;
-  return map([
-    ["flags", set(flags.map(simple))],
-    [
-      "begin_search",
-      map([
-        ["type", bulkText("index")],
-        ["spec", map([["index", integer(at)]])],
-      ]),
-    ],
-    [
-      "find_keys",
-      map([
-        ["type", bulkText("keynum")],
-        ["spec", map(places)],
-      ]),
-    ],
-  ]);
-}
-
-/** Returns the key specification for keys that follow a keyword and make up half of the remaining arguments. */
-function keysAfterKeyword(flags: readonly string[], { word, from }: NonNullable<CommandSpec["keyWord"]>): Reply {
-  const places = [
-    ["lastkey", integer(-1)],
-    ["keystep", integer(1)],
-    ["limit", integer(2)],
-  ] as const;
-  const search = [
-    ["keyword", bulkText(word)],
-    ["startfrom", integer(from)],
-  ] as const;
-  return map([
-    ["flags", set(flags.map(simple))],
-    [
-      "begin_search",
-      map([
-        ["type", bulkText("keyword")],
-        ["spec", map(search)],
-      ]),
-    ],
-    [
-      "find_keys",
-      map([
-        ["type", bulkText("range")],
-        ["spec", map(places)],
-      ]),
-    ],
-  ]);
+function keySpecificationsOf(spec: CommandSpec): Reply[] {
+  const { keySpecs, keyWord, keyCount } = spec;
+  if (keySpecs !== undefined) return keySpecs.map(declaredSpecification);
+  return keyRangesOf(spec).map(({ flags, first, last, step }, at, ranges) => {
+    if (keyWord !== undefined) return specification(flags, afterKeyword(keyWord.word, keyWord.from), inRange(-1, 1, 2));
+    // The keys counted by `numkeys` come after all other keys.
+    if (keyCount !== undefined && at === ranges.length - 1) return specification(flags, atIndex(keyCount), counted(1));
+    return specification(flags, atIndex(first), inRange(last < 0 ? last : last - first, step));
+  });
 }
 
 /** Returns the reply of COMMAND GETKEYSANDFLAGS: each key, with how the command uses it. */

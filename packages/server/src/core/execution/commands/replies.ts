@@ -13,6 +13,12 @@ export const mapOf = (entries: readonly (readonly [key: string, value: Reply])[]
 /** Multi-line text that clients display without quoting. */
 export const verbatim = (text: string): Reply => ({ type: "verbatim", format: "txt", text });
 
+/** Returns the text of a reply of the type `double`. */
+export function doubleText(value: number, decimals?: number): string {
+  if (!Number.isFinite(value)) return Number.isNaN(value) ? "nan" : value > 0 ? "inf" : "-inf";
+  return decimals === undefined ? String(value) : value.toFixed(decimals).replace(/\.0*$|(?<=\.\d*[1-9])0+$/, "");
+}
+
 /** An upper bound on the size of a reply apart from its data, including when it is stored in a session's row. */
 export const REPLY_OVERHEAD_BYTES = 32;
 

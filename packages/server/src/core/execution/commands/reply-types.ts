@@ -18,7 +18,8 @@ export type Reply =
   /** A map in RESP3, and an array of pairs in RESP2. */
   | { readonly type: "named"; readonly entries: readonly (readonly [Reply, Reply])[] }
   | { readonly type: "set"; readonly items: readonly Reply[] }
-  | { readonly type: "double"; readonly value: number }
+  /** With `decimals`, the text is rounded to that many and has no exponent. Trailing zeros are left out. */
+  | { readonly type: "double"; readonly value: number; readonly decimals?: number }
   | { readonly type: "boolean"; readonly value: boolean }
   /** `format` has three letters, such as `txt`. */
   | { readonly type: "verbatim"; readonly format: string; readonly text: string }

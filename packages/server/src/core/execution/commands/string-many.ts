@@ -1,9 +1,12 @@
-import type { Slot } from "../../base/index.ts";
+import { type Slot, STRING_BYTES_MAX } from "../../base/index.ts";
 import { READS_NO_VALUE, RETURNS_VIEW } from "./costs.ts";
 import { defineCommands } from "./define.ts";
-import { wrongArity } from "./errors.ts";
+import { err, SYNTAX_ERROR, wrongArity } from "./errors.ts";
+import { SET_WITH_TTL, SET_WITHOUT_TTL } from "./events/key-rules.ts";
 import { emits } from "./events/rules.ts";
+import { parseShortInteger } from "./integer-text.ts";
 import { valuesTooLong } from "./reply-errors.ts";
+import { expiryOf, type StringOptions, stringOptions } from "./string-options.ts";
 import { stringLength } from "./string-pages.ts";
 import { bulkOf, checksWithLimit, isString, putString, valueTooLong } from "./string-row.ts";
 import { ALL_SUCCEEDED, MULTI_SHARD } from "./tips.ts";
@@ -12,6 +15,7 @@ import {
   type CommandContext,
   type CommandSpec,
   NIL,
+  NO_KEYS,
   NOT_RESIDENT,
   OK,
   ONE,
@@ -68,6 +72,49 @@ function checkPairs(name: string, args: readonly Uint8Array[], bytesMax: number)
     if (refusal !== undefined) return refusal;
   }
   return undefined;
+}
+
+const INVALID_KEY_COUNT = err("invalid numkeys value or out of range");
+const KEY_COUNT_MAX = 2 ** 31 - 1;
+
+/** Returns the index of the first option of MSETEX, or NaN if `numkeys` is invalid. */
+function pairsEnd(args: readonly Uint8Array[]): number {
+  const count = parseShortInteger(args[0] as Uint8Array);
+  return count >= 1 && count <= KEY_COUNT_MAX ? 1 + 2 * count : Number.NaN;
+}
+
+function checkSetAll(args: readonly Uint8Array[]): Reply | undefined {
+  const end = pairsEnd(args);
+  if (Number.isNaN(end)) return INVALID_KEY_COUNT;
+  const options = end > args.length ? undefined : stringOptions("msetex", args, end);
+  if (options === undefined) return SYNTAX_ERROR;
+  const expiry = options.form === undefined ? 0 : expiryOf("msetex", options.form, options.time as Uint8Array, 0);
+  return typeof expiry === "number" ? checkPairs("msetex", args.slice(1, end), STRING_BYTES_MAX) : expiry;
+}
+
+/** The arguments must have passed `checkSetAll`. */
+const optionsOf = (args: readonly Uint8Array[]): StringOptions =>
+  stringOptions("msetex", args, pairsEnd(args)) as StringOptions;
+
+const keysOfPairs = (args: readonly Uint8Array[]): Uint8Array[] =>
+  args.slice(1, pairsEnd(args)).filter((_, at) => at % 2 === 0);
+
+function setAllWithOptions(
+  context: CommandContext,
+  slot: Slot,
+  args: readonly Uint8Array[],
+): Reply | typeof NOT_RESIDENT {
+  const { nx, xx, keepTtl, form, time } = optionsOf(args);
+  const expiry = form === undefined ? 0 : expiryOf("msetex", form, time as Uint8Array, context.nowMs);
+  if (typeof expiry !== "number") return expiry;
+  const keys = keysOfPairs(args);
+  const found = existing(context, slot, args.slice(1, pairsEnd(args)));
+  const heads = keepTtl ? keys.map((key) => context.head(slot, key)) : [];
+  if (found === undefined || heads.includes(undefined)) return NOT_RESIDENT;
+  if ((nx && found > 0) || (xx && found < keys.length)) return ZERO;
+  for (const [at, key] of keys.entries())
+    putString(context, slot, key, args[2 * at + 2] as Uint8Array, heads[at]?.expiresAtMs ?? expiry);
+  return ONE;
 }
 
 /** Commands on several strings at once. */
@@ -135,5 +182,26 @@ export const stringManyCommands: readonly CommandSpec[] = defineCommands("string
       putAll(context, slot, args);
       return ONE;
     },
+  },
+  {
+    name: "msetex",
+    syntax:
+      "MSETEX numkeys key value [key value ...] [NX | XX] [EX seconds | PX milliseconds | EXAT unix-time-seconds | " +
+      "PXAT unix-time-milliseconds | KEEPTTL]",
+    summary: "Stores several strings with one TTL, and returns 1. NX requires that no key exists, and XX that all do.",
+    since: "9.1.0",
+    complexity: "O(N) for N keys",
+    opcode: 500,
+    level: 3,
+    arity: -4,
+    flags: ["write", "denyoom"],
+    keys: NO_KEYS,
+    keysIn: keysOfPairs,
+    keySpecs: [{ use: "OW update", at: 1, countedStep: 2 }],
+    keyUses: ["OW update"],
+    replies: ["integer"],
+    events: (command) => (optionsOf(command.args).form === undefined ? SET_WITHOUT_TTL : SET_WITH_TTL)(command),
+    check: checkSetAll,
+    run: setAllWithOptions,
   },
 ]);

@@ -4,12 +4,28 @@ import { parseWhole } from "./integer-text.ts";
 import { isWord } from "./keywords.ts";
 import type { Reply } from "./types.ts";
 
-/** Options of SET and GETEX. */
+/** A comparison of a key's string with a value or a digest: IFEQ, IFNE, IFDEQ or IFDNE. */
+export interface Condition {
+  readonly isOnDigest: boolean;
+  readonly wantsEqual: boolean;
+  readonly operand: Uint8Array;
+}
+
+/** Returns undefined if `name` is not that of a condition. */
+export function conditionOf(name: Uint8Array, operand: Uint8Array): Condition | undefined {
+  const isOnDigest = isWord(name, "ifdeq") || isWord(name, "ifdne");
+  if (!isOnDigest && !isWord(name, "ifeq") && !isWord(name, "ifne")) return undefined;
+  return { isOnDigest, wantsEqual: isWord(name, isOnDigest ? "ifdeq" : "ifeq"), operand };
+}
+
+/** Options of SET, MSETEX and GETEX. */
 export interface StringOptions {
   /** SET: only if the key does not exist. */
   nx: boolean;
   /** SET: only if the key exists. */
   xx: boolean;
+  /** SET: only if the present value meets this condition. */
+  condition: Condition | undefined;
   /** SET: return the previous value. */
   get: boolean;
   /** SET: keep the existing TTL. */
@@ -21,9 +37,6 @@ export interface StringOptions {
   time: Uint8Array | undefined;
 }
 
-/** The index of the first option. */
-const FIRST = { set: 2, getex: 1 } as const;
-
 function formOf(name: Uint8Array): ExpireForm | undefined {
   if (isWord(name, "ex")) return EX;
   if (isWord(name, "px")) return PX;
@@ -32,37 +45,52 @@ function formOf(name: Uint8Array): ExpireForm | undefined {
 }
 
 /**
- * Parses the options, or returns undefined for a syntax error. As in Redis, an option may be repeated and its last
+ * Parses the options from index `first` on, or returns undefined for a syntax error. As in Redis, an option may be repeated and its last
  * occurrence counts, but contradictory options are an error.
  */
-export function stringOptions(command: "set" | "getex", args: readonly Uint8Array[]): StringOptions | undefined {
+export function stringOptions(
+  command: "set" | "msetex" | "getex",
+  args: readonly Uint8Array[],
+  first: number,
+): StringOptions | undefined {
   const given: StringOptions = {
     nx: false,
     xx: false,
+    condition: undefined,
     get: false,
     keepTtl: false,
     persist: false,
     form: undefined,
     time: undefined,
   };
-  const set = command === "set";
-  for (let at = FIRST[command]; at < args.length; at += 1) {
+  const set = command !== "getex";
+  for (let at = first; at < args.length; at += 1) {
     const name = args[at] as Uint8Array;
     if (isWord(name, "nx") && set && !given.xx) given.nx = true;
     else if (isWord(name, "xx") && set && !given.nx) given.xx = true;
-    else if (isWord(name, "get") && set) given.get = true;
+    else if (isWord(name, "get") && command === "set") given.get = true;
     else if (isWord(name, "keepttl") && set && given.form === undefined) given.keepTtl = true;
     else if (isWord(name, "persist") && !set && given.form === undefined) given.persist = true;
     else {
-      const form = formOf(name);
-      if (form === undefined || given.keepTtl || given.persist || at + 1 === args.length) return undefined;
-      if (given.form !== undefined && given.form !== form) return undefined;
       at += 1;
-      given.form = form;
-      given.time = args[at];
+      if (at === args.length || !takeValue(given, name, args[at] as Uint8Array)) return undefined;
     }
   }
-  return given;
+  return given.condition !== undefined && (command !== "set" || given.nx || given.xx) ? undefined : given;
+}
+
+/** Records an option that has a value. Returns false if the option is unknown or contradicts an earlier one. */
+function takeValue(given: StringOptions, name: Uint8Array, value: Uint8Array): boolean {
+  const form = formOf(name);
+  if (form === undefined) {
+    if (given.condition !== undefined) return false;
+    given.condition = conditionOf(name, value);
+    return given.condition !== undefined;
+  }
+  if (given.keepTtl || given.persist || (given.form !== undefined && given.form !== form)) return false;
+  given.form = form;
+  given.time = value;
+  return true;
 }
 
 /**

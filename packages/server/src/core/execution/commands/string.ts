@@ -1,4 +1,4 @@
-import { assert, type Slot } from "../../base/index.ts";
+import { assert, type Slot, STRING_BYTES_MAX, VALUE_BYTES_MAX } from "../../base/index.ts";
 import { newRow, RowKind } from "../../storage/store/index.ts";
 import { READS_NO_VALUE, RETURNS_VIEW } from "./costs.ts";
 import { defineCommands, type ShardCommand } from "./define.ts";
@@ -7,7 +7,8 @@ import { GETEX, SET, SET_WITH_TTL } from "./events/key-rules.ts";
 import { DELETES, emits, readsFirstKey } from "./events/rules.ts";
 import { EX, type ExpireForm, PX } from "./expire-time.ts";
 import { isWord } from "./keywords.ts";
-import { expiryOf, stringOptions } from "./string-options.ts";
+import { meetsCondition } from "./string-conditions.ts";
+import { conditionOf, expiryOf, stringOptions } from "./string-options.ts";
 import { pagedIfLarge } from "./string-pages.ts";
 import { bulkOf, CHECK_VALUE, checksWithLimit, isString, putString, valueTooLong, WRONG_TYPE } from "./string-row.ts";
 import {
@@ -30,7 +31,7 @@ function setWithOptions(context: CommandContext, slot: Slot, args: readonly Uint
   const key = args[0] as Uint8Array;
   const row = context.head(slot, key);
   if (row === undefined) return NOT_RESIDENT;
-  const options = stringOptions("set", args);
+  const options = stringOptions("set", args, 2);
   if (options === undefined) return SYNTAX_ERROR;
   let expiresAtMs = options.keepTtl && row !== null ? row.expiresAtMs : 0;
   if (options.form !== undefined) {
@@ -39,29 +40,38 @@ function setWithOptions(context: CommandContext, slot: Slot, args: readonly Uint
     expiresAtMs = expiry;
   }
   let before: Reply | undefined;
-  if (options.get) {
+  if (options.get || options.condition !== undefined) {
     const rowWithValue = context.get(slot, key);
     if (rowWithValue === undefined) return NOT_RESIDENT;
     if (!isString(rowWithValue)) return WRONG_TYPE;
-    const value = bulkOf(context, slot, key, rowWithValue);
+    const value = options.get ? bulkOf(context, slot, key, rowWithValue) : undefined;
     if (value === NOT_RESIDENT) return value;
     before = value;
+    const isMet =
+      options.condition === undefined || meetsCondition(context, slot, key, rowWithValue, options.condition);
+    if (isMet !== true) return isMet === false ? (before ?? NIL) : isMet;
   }
   if (row === null ? options.xx : options.nx) return before ?? NIL;
   putString(context, slot, key, args[1] as Uint8Array, expiresAtMs);
   return before ?? OK;
 }
 
-function checkSetOptions(args: readonly Uint8Array[]): Reply | undefined {
-  const options = stringOptions("set", args);
-  if (options === undefined) return SYNTAX_ERROR;
+function checkSet(args: readonly Uint8Array[], bytesMax: number, hasConditions: boolean): Reply | undefined {
+  const refusal = valueTooLong(args[1] as Uint8Array, bytesMax);
+  if (refusal !== undefined || args.length === 2) return refusal;
+  const options = stringOptions("set", args, 2);
+  if (options === undefined || (options.condition !== undefined && !hasConditions)) return SYNTAX_ERROR;
   if (options.form === undefined) return undefined;
   const expiry = expiryOf("set", options.form, options.time as Uint8Array, 0);
   return typeof expiry === "number" ? undefined : expiry;
 }
 
-function hasGetOption(args: readonly Uint8Array[]): boolean {
-  for (let at = 2; at < args.length; at += 1) if (isWord(args[at] as Uint8Array, "get")) return true;
+/** Returns true if SET has GET or a condition. */
+function readsValue(args: readonly Uint8Array[]): boolean {
+  for (let at = 2; at < args.length; at += 1) {
+    const name = args[at] as Uint8Array;
+    if (isWord(name, "get") || conditionOf(name, name) !== undefined) return true;
+  }
   return false;
 }
 
@@ -89,7 +99,7 @@ function getAndSetExpiry(context: CommandContext, slot: Slot, args: readonly Uin
   if (row === undefined) return NOT_RESIDENT;
   if (row === null) return NIL;
   if (!isString(row)) return WRONG_TYPE;
-  const options = stringOptions("getex", args);
+  const options = stringOptions("getex", args, 1);
   assert(options !== undefined, "GETEX was checked before it was replicated");
   let { expiresAtMs } = row;
   if (options.persist) expiresAtMs = 0;
@@ -137,11 +147,11 @@ export const stringCommands: readonly CommandSpec[] = defineCommands("string", [
   {
     name: "set",
     syntax:
-      "SET key value [NX | XX] [GET] [EX seconds | PX milliseconds | EXAT unix-time-seconds | PXAT " +
-      "unix-time-milliseconds | KEEPTTL]",
+      "SET key value [NX | XX | IFEQ value | IFNE value | IFDEQ digest | IFDNE digest] [GET] [EX seconds | PX " +
+      "milliseconds | EXAT unix-time-seconds | PXAT unix-time-milliseconds | KEEPTTL]",
     summary:
-      "Stores a string, replacing a value of any type. NX requires a new key and XX an existing one. GET returns the " +
-      "previous string.",
+      "Stores a string, replacing a value of any type. NX requires a new key and XX an existing one. The IF options " +
+      "compare the present string or its DIGEST. GET returns the previous string.",
     since: "1.0.0",
     complexity: "O(1)",
     opcode: 2,
@@ -152,11 +162,9 @@ export const stringCommands: readonly CommandSpec[] = defineCommands("string", [
     keyUses: ["RW access update variable_flags"],
     replies: ["simple", "bulk", "nil"],
     events: SET,
-    cost: { values: (args) => (hasGetOption(args) ? ONE_KEY : NO_KEYS) },
-    ...checksWithLimit((args, bytesMax) => {
-      const refusal = valueTooLong(args[1] as Uint8Array, bytesMax);
-      return refusal !== undefined || args.length === 2 ? refusal : checkSetOptions(args);
-    }),
+    cost: { values: (args) => (readsValue(args) ? ONE_KEY : NO_KEYS) },
+    check: (args) => checkSet(args, STRING_BYTES_MAX, true),
+    checkBelowLevel3: (args) => checkSet(args, VALUE_BYTES_MAX, false),
     run(context, slot, args) {
       if (args.length > 2) return setWithOptions(context, slot, args);
       const key = args[0] as Uint8Array;
@@ -290,7 +298,7 @@ export const stringCommands: readonly CommandSpec[] = defineCommands("string", [
     keyUses: ["RW access update"],
     replies: ["bulk", "nil"],
     events: GETEX,
-    check: (args) => (stringOptions("getex", args) === undefined ? SYNTAX_ERROR : undefined),
+    check: (args) => (stringOptions("getex", args, 1) === undefined ? SYNTAX_ERROR : undefined),
     run: getAndSetExpiry,
   },
 ]);

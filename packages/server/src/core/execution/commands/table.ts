@@ -18,6 +18,9 @@ import { evalCommands, restrictedFunctions, restrictedScripts, scripts } from ".
 import { expiryCommands } from "./expiry.ts";
 import { functions } from "./functions.ts";
 import { genericCommands } from "./generic.ts";
+import { geoPointCommands } from "./geo/points.ts";
+import { geoSearchCommands } from "./geo/search-commands.ts";
+import { hyperloglogCommands } from "./hyperloglog/commands.ts";
 import { inspectCommands } from "./inspect.ts";
 import { keyspaceCommands } from "./keyspace.ts";
 import { lcsCommands } from "./lcs.ts";
@@ -29,9 +32,11 @@ import { scriptingCommands } from "./scripting.ts";
 import { sentinelCommand } from "./sentinel.ts";
 import { serverCommands } from "./server.ts";
 import { sessionCommands } from "./sessions.ts";
+import { sortCommands } from "./sort/commands.ts";
 import { streamInternals } from "./streams/blocking.ts";
 import { streamCommands } from "./streams/commands.ts";
 import { stringCommands } from "./string.ts";
+import { stringConditionCommands } from "./string-conditions.ts";
 import { stringManyCommands } from "./string-many.ts";
 import { stringRangeCommands } from "./string-range.ts";
 import { type TransactionCommands, transactionCommands } from "./transaction.ts";
@@ -41,6 +46,7 @@ import { wholeKeyspace } from "./whole-keyspace.ts";
 /** Every command that clients can send, sorted by name. */
 export const allCommands: readonly CommandSpec[] = [
   ...stringCommands,
+  ...stringConditionCommands,
   ...stringManyCommands,
   ...stringRangeCommands,
   ...lcsCommands,
@@ -55,6 +61,10 @@ export const allCommands: readonly CommandSpec[] = [
   ...setCommands,
   ...sortedSetCommands,
   ...streamCommands,
+  ...hyperloglogCommands,
+  ...geoPointCommands,
+  ...geoSearchCommands,
+  ...sortCommands,
   ...genericCommands,
   ...databaseCommands,
   ...expiryCommands,

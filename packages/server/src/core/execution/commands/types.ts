@@ -4,6 +4,7 @@ import type { FoundKey, Row, RowHead, RowKind } from "../../storage/store/index.
 import type { TransactionCosts } from "./cost-types.ts";
 import type { EventRecorder, EventRule, Presence } from "./events/types.ts";
 import type { FamilyName } from "./families.ts";
+import type { DerivedKeys, KeySpec, KeyUse } from "./key-specs.ts";
 import type { Library, LibraryStore } from "./libraries.ts";
 import type { Reply } from "./reply-types.ts";
 
@@ -298,13 +299,6 @@ export interface ChannelSpec {
 
 export type ReplyType = Exclude<Reply["type"], "error">;
 
-/**
- * How a command uses a key, as the flags of a Redis key specification: RO (read), RW (read and write), OW (overwrite)
- * or RM (remove), followed by the effects on the value. ACL rules for keys are checked against the effects.
- */
-export type KeyUse =
-  `${"RO" | "RW" | "OW" | "RM"}${"" | " access"}${"" | " update" | " insert" | " delete"}${"" | " variable_flags"}`;
-
 /** When the keys of a shard last changed, as places in its log. */
 export interface KeyHistory {
   /** The place of the first command that has not been applied. */
@@ -429,6 +423,10 @@ export interface CommandSpec {
    * searched for from position `from`.
    */
   readonly keyWord?: { readonly word: string; readonly from: number };
+  /** Describes `keysIn` to clients where `keyCount` and `keyWord` cannot. */
+  readonly keySpecs?: readonly KeySpec[];
+  /** Returns the keys that the command reads but cannot declare. The arguments must have passed `check`. */
+  readonly derivedKeysIn?: (args: readonly Uint8Array[]) => readonly DerivedKeys[];
   /** How the command uses each key, in order. The last item applies to all remaining keys. */
   readonly keyUses: readonly KeyUse[];
   /** True if the command may access keys that it does not declare, as a script does. */
@@ -448,7 +446,7 @@ export interface CommandSpec {
    * Makes this a blocking command. `run` never blocks: it returns null if there is no data, and the client's node then
    * waits for what this function describes. It returns undefined if the command does not block with these arguments.
    */
-  readonly blocks?: (args: readonly Uint8Array[]) => BlockingRequest | undefined;
+  readonly blocks?: (args: readonly Uint8Array[], level?: Level) => BlockingRequest | undefined;
   /** True for a command without an opcode whose reply may be asynchronous. It cannot be queued in a transaction. */
   readonly waits?: boolean;
   /**

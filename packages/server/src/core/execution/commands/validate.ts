@@ -11,6 +11,7 @@ import {
   type Slot,
   slot as toSlot,
 } from "../../base/index.ts";
+import { slotWithDerivedKeys } from "./derived-keys.ts";
 import { crossShard, crossSlot, keyTooLong, wrongArity } from "./errors.ts";
 import { slotOfKey } from "./slots.ts";
 import type { CommandSpec, KeyPositions, Reply } from "./types.ts";
@@ -127,7 +128,8 @@ export function validateCommand(
   const refusal = checkArguments(spec, args, level, limits);
   if (refusal !== undefined) return refusal;
   const keyBytesMax = limits?.keyBytesMax ?? KEY_BYTES_MAX;
-  return spec.keysIn === undefined
-    ? slotOfAll(args, spec.keys, shardOf, keyBytesMax)
-    : slotOfAll(spec.keysIn(args), ALL_ARGUMENTS, shardOf, keyBytesMax);
+  if (spec.keysIn === undefined) return slotOfAll(args, spec.keys, shardOf, keyBytesMax);
+  const slot = slotOfAll(spec.keysIn(args), ALL_ARGUMENTS, shardOf, keyBytesMax);
+  if (spec.derivedKeysIn === undefined || typeof slot !== "number") return slot;
+  return slotWithDerivedKeys(slot, spec.derivedKeysIn(args), shardOf);
 }

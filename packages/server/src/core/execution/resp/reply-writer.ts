@@ -1,5 +1,5 @@
 import { ByteWriter, digitsOf, putDigits, unreachable, utf8Bytes } from "../../base/index.ts";
-import { type Aggregate, NIL, OK, ONE, Packed, type Reply, ZERO } from "../commands/index.ts";
+import { type Aggregate, doubleText, NIL, OK, ONE, Packed, type Reply, ZERO } from "../commands/index.ts";
 
 const KIB = 1024;
 /**
@@ -182,7 +182,7 @@ export class ReplyWriter {
         for (const items of reply.entries) this.#items("*", items);
         return;
       case "double":
-        return this.#double(reply.value);
+        return this.#double(reply.value, reply.decimals);
       case "boolean":
         if (this.resp === 3) return this.#text(reply.value ? "#t\r\n" : "#f\r\n");
         return this.reply(reply.value ? ONE : ZERO);
@@ -249,9 +249,9 @@ export class ReplyWriter {
     }
   }
 
-  #double(value: number): void {
+  #double(value: number, decimals?: number): void {
     if (Number.isSafeInteger(value) && value >= 0) return this.#integralDouble(value);
-    const text = Number.isFinite(value) ? String(value) : Number.isNaN(value) ? "nan" : value > 0 ? "inf" : "-inf";
+    const text = doubleText(value, decimals);
     if (this.resp === 3) return this.#text(`,${text}\r\n`);
     this.#head(DOLLAR, text.length);
     this.#text(`${text}\r\n`);

@@ -7,9 +7,7 @@ import {
   LEVEL_3,
   type Level,
   requestLimitsAt,
-  SLOT_COUNT,
   type Slot,
-  slot as toSlot,
   u32At,
   VALUE_BYTES_MAX,
 } from "../../base/index.ts";
@@ -24,6 +22,7 @@ import {
   databaseNamed,
   type ErrorReply,
   err,
+  hasOtherShards,
   isCrossSlotError,
   isWrite,
   NIL,
@@ -205,7 +204,7 @@ export class Calls implements Commands {
     const { shardOf, context } = this.#run;
     const at = validateCommand(spec, args, shardOf, context.level);
     if (typeof at !== "number") return isCrossSlotError(at) ? this.#referToCoordinator(at) : at;
-    if (context.level < LEVEL_3 && spec.family === "stream" && spec.blocks?.(args) !== undefined)
+    if (context.level < LEVEL_3 && spec.family === "stream" && spec.blocks?.(args, context.level) !== undefined)
       return blockOption(name);
     if (shardOf(at) !== shardOf(this.#slot)) return this.#referToCoordinator(NOT_LOCAL);
     assert(spec.run !== undefined, "a command with an opcode runs on a shard");
@@ -302,12 +301,6 @@ const isTooLargeToPublish = ([channel, message]: readonly Uint8Array[]): boolean
 const TOO_LARGE_TO_PUBLISH = err(
   `the name of a channel may have ${CHANNEL_BYTES_MAX} bytes, and a message ${VALUE_BYTES_MAX}; nothing was published`,
 );
-
-export function hasOtherShards(shardOf: ShardOf): boolean {
-  const last = shardOf(toSlot(SLOT_COUNT - 1));
-  for (let slot = 0; slot < SLOT_COUNT; slot += 1) if (shardOf(toSlot(slot)) !== last) return true;
-  return false;
-}
 
 const mayBlock = ({ name, blocks }: CommandSpec): boolean =>
   blocks !== undefined || name === "wait" || name === "waitaof";

@@ -16,6 +16,7 @@ import {
   type CommandContext,
   err,
   errorReply,
+  hasOtherShards,
   type Library,
   type LibraryFunction,
   type LibraryStore,
@@ -29,7 +30,7 @@ import {
   type ShardOf,
   withScriptCalls,
 } from "../commands/index.ts";
-import { ABANDONED, Calls, type Effect, hasOtherShards } from "./calls.ts";
+import { ABANDONED, Calls, type Effect } from "./calls.ts";
 import type { ScriptEngine } from "./engine.ts";
 import {
   IMAGE_BYTES_PER_WORK_BYTE,

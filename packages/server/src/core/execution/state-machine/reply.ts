@@ -34,7 +34,11 @@ export const ReplyTag = {
   // These two occur only in the pieces of a large reply (`reply-pieces.ts`).
   packed: 19,
   wrapped: 20,
+  roundedDouble: 21,
 } as const;
+
+/** `toFixed` accepts no more. */
+const DECIMALS_MAX = 100;
 
 export function encodeReply(out: ByteWriter, reply: Reply): void {
   switch (reply.type) {
@@ -77,7 +81,8 @@ export function encodeReply(out: ByteWriter, reply: Reply): void {
       }
       return;
     case "double":
-      out.u8(ReplyTag.double);
+      out.u8(reply.decimals === undefined ? ReplyTag.double : ReplyTag.roundedDouble);
+      if (reply.decimals !== undefined) out.u8(reply.decimals);
       return out.f64(reply.value);
     case "boolean":
       out.u8(ReplyTag.boolean);
@@ -131,6 +136,8 @@ export function decodeReply(input: ByteReader): Reply {
     }
     case ReplyTag.double:
       return { type: "double", value: input.f64() };
+    case ReplyTag.roundedDouble:
+      return { type: "double", decimals: Math.min(input.u8(), DECIMALS_MAX), value: input.f64() };
     case ReplyTag.boolean:
       return { type: "boolean", value: input.u8() === 1 };
     case ReplyTag.verbatim:

@@ -121,10 +121,10 @@ export class ShardReader implements StateReader {
 
   changedSince(spec: CommandSpec, slot: Slot, args: readonly Uint8Array[], since: number): boolean {
     const { keyspace, databases, applied } = this.#state;
-    if (spec.hasUndeclaredKeys === true || databases.swappedAt >= since) return true;
+    if (readsUnknownKeys(spec) || databases.swappedAt >= since) return true;
     // The check below looks for all keys in one database.
     for (const one of spec.commandsIn?.(args) ?? []) {
-      if (one.spec.hasUndeclaredKeys === true || one.database !== undefined) return true;
+      if (readsUnknownKeys(one.spec) || one.database !== undefined) return true;
     }
     const stored = databases.storedSlotOf(slot);
     return keysOf(spec, args).some((key) => {
@@ -134,6 +134,9 @@ export class ShardReader implements StateReader {
     });
   }
 }
+
+const readsUnknownKeys = ({ hasUndeclaredKeys, derivedKeysIn }: CommandSpec): boolean =>
+  hasUndeclaredKeys === true || derivedKeysIn !== undefined;
 
 /**
  * At level 1 a version is the entry's index alone. A later version that could be such an index counts as changed, which

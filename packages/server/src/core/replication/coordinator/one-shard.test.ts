@@ -5,6 +5,7 @@ import { scaled } from "../../base/testing/scale.ts";
 import { keysOf, needsCoordinator, type Reply, slotOfKey } from "../../execution/commands/index.ts";
 import { bitmaps, type Command, keys, sequenceOf, strings } from "../../execution/commands/testing/random-commands.ts";
 import { anyOnStreams } from "../../execution/commands/testing/random-streams.ts";
+import { geo, hyperloglogs, sorting } from "../../execution/commands/testing/random-types.ts";
 import * as values from "../../execution/commands/testing/random-values.ts";
 import { shown } from "../../execution/commands/testing/rows.ts";
 import { Opcode } from "../../execution/state-machine/index.ts";
@@ -129,6 +130,8 @@ test.each<[string, fc.Arbitrary<Command>]>([
   ["sets", values.sets],
   ["sorted sets", fc.oneof(values.sortedSets, values.sortedSetsSince72, values.sets)],
   ["streams", anyOnStreams],
+  ["SORT", sorting],
+  ["HyperLogLogs and geospatial indexes", fc.oneof(hyperloglogs, geo)],
 ])(
   "five shards and a coordinator behave like one shard under conflicts, moves, restarts and failovers: %s",
   (_, family) => {

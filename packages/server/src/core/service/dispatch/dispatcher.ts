@@ -60,9 +60,9 @@ export interface CostedRequest extends Request {
   cost: number;
 }
 
-/** Scripts may use any key, and so may the internal commands on the whole keyspace. */
-const mayUseAnyKey = ({ hasUndeclaredKeys, family }: CommandSpec): boolean =>
-  hasUndeclaredKeys === true || family === "internal";
+/** Scripts and SORT may use any key, and so may the internal commands on the whole keyspace. */
+const mayUseAnyKey = ({ hasUndeclaredKeys, derivedKeysIn, family }: CommandSpec): boolean =>
+  hasUndeclaredKeys === true || derivedKeysIn !== undefined || family === "internal";
 
 /** Makes the decisions between a parsed command and `NodeApi.execute` that do not depend on the protocol. */
 export class Dispatcher {

@@ -153,6 +153,12 @@ export function rowOf(context: CommandContext, slot: Slot, key: Uint8Array, { ki
   return row;
 }
 
+/** Returns the rows of keys of any type. If some are not in memory, it throws after it has requested all of them. */
+export function rowsOf(context: CommandContext, slot: Slot, keys: readonly Uint8Array[]): (Row | null)[] {
+  const rows = keys.map((key) => context.get(slot, key));
+  return rows.every((row) => row !== undefined) ? rows : missPage();
+}
+
 /** Opens the collection at a key, or an empty one if the key does not exist. */
 export const openCollection = (
   context: CommandContext,

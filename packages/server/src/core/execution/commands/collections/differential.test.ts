@@ -4,7 +4,9 @@ import { PAGING, type Paging } from "../../../base/index.ts";
 import { scaled } from "../../../base/testing/scale.ts";
 import { compareOnWire, compareValues } from "../testing/as-redis.ts";
 import { type Command, sequenceOf } from "../testing/random-commands.ts";
-import { groupsOfConsumers, streams } from "../testing/random-streams.ts";
+import { BEFORE_SCANS, optionsOfRedis8, optionsOfValkey } from "../testing/random-options.ts";
+import { deletingWithPolicies, groupsOfConsumers, streams } from "../testing/random-streams.ts";
+import { geo, hyperloglogs, sorting } from "../testing/random-types.ts";
 import {
   hashes,
   hashesWithEnds,
@@ -15,7 +17,7 @@ import {
   sortedSets,
   sortedSetsSince72,
 } from "../testing/random-values.ts";
-import { RedisOracle, redisVersion, valkeyVersion } from "../testing/redis.ts";
+import { REDIS_8, RedisOracle, redis8Version, redisVersion, valkeyVersion } from "../testing/redis.ts";
 import { WireAsker } from "../testing/wire.ts";
 
 const version = redisVersion();
@@ -24,6 +26,9 @@ if (version === undefined) console.warn("SKIPPED: values compared with Redis'; n
 const newer = valkeyVersion();
 if (newer === undefined)
   console.warn("SKIPPED: streams and field TTLs compared with Valkey's; no valkey-server 9 on this machine");
+
+const newest = redis8Version();
+if (newest === undefined) console.warn(`SKIPPED: commands that only Redis 8 has; no ${REDIS_8} on this machine`);
 
 const SEQUENCES = scaled(24);
 
@@ -95,6 +100,25 @@ const WRONG_IN_TWO_WAYS = [
   ["hsetex", "{k}a", "ex", "x", "FIELDS", "1", "m1", "v"],
 ];
 
+/** Invalid arguments of the geospatial commands, and the edges of the map. */
+const GEO_CASES = `
+geoadd g 180 85.05112878 a -180 -85.05112878 b 0 0 c 13.361389 38.115556 d ; geopos g a b c d x ; geohash g a b c d x
+geodist g a b ; geodist g b d ft ; geodist g a b km x ; geodist g a b yd ; geoadd g 200 1 x ; geoadd g 1 -inf x
+geoadd g ch ch ch ; geoadd g 1 1 a b ; geoadd g 1 x a ; georadius g 0 0 x km ; georadius g 0 0 -1 km ; georadius g 0 0 1 k
+georadius g 0 0 1 m count 0 ; georadius g 0 0 1 m count x ; georadius g 0 0 1 m count ; georadius g 0 0 1 m any
+georadius g 0 0 1 m store d withdist ; georadius_ro g 0 0 1 m store d ; georadius g 0 0 1 m byradius 1 m
+geosearch g fromlonlat 1 1 bybox x 1 m ; geosearch g fromlonlat 1 1 bybox 1 x m ; geosearch g fromlonlat 1 1 bybox 1 -1 m
+geosearch g fromlonlat 1 1 asc asc ; geosearch g byradius 1 m asc asc ; geosearch g frommember c fromlonlat 1 1 byradius 1 m
+geosearch g frommember c byradius 1 m bybox 1 1 m ; geosearch g frommember c byradius 1 m storedist
+geosearch g fromlonlat 1 1 bypolygon 3 1 1 2 2 3 3 ; geosearch g bypolygon 3 1 1 2 2 3 3 frommember c
+geosearch g bypolygon 2 1 1 2 2 ; geosearch g bypolygon 3 1 1 2 2 ; geosearch g bypolygon x 1 1 2 2
+geosearchstore d g frommember c byradius 1 m withhash ; geosearchstore d g frommember c byradius 1 m store e
+set s v ; geoadd s 1 1 a ; geopos s ; georadius s 0 0 1 m ; geosearchstore s none frommember c byradius 1 m ; exists s
+`
+  .trim()
+  .split(/ ; |\n/)
+  .map((line) => line.split(" "));
+
 // Valkey is the reference for commands that Redis 7.0 lacks, and for streams, where it has fixed bugs of Redis 7.0.
 describe.skipIf(newer === undefined)("as Valkey", () => {
   compareWith(
@@ -104,7 +128,22 @@ describe.skipIf(newer === undefined)("as Valkey", () => {
       ["sorted sets", sequenceOf(sortedSetsSince72)],
       ["streams", streams],
       ["consumer groups", groupsOfConsumers],
+      ["HyperLogLogs", sequenceOf(hyperloglogs, 30)],
+      ["geospatial indexes", sequenceOf(geo, 30)],
+      ["SORT", sequenceOf(sorting)],
+      ["newer options", sequenceOf(optionsOfValkey).map((commands) => [...BEFORE_SCANS, ...commands])],
     ],
-    WRONG_IN_TWO_WAYS,
+    [...WRONG_IN_TWO_WAYS, ...GEO_CASES],
+  );
+});
+
+describe.skipIf(newest === undefined)("as Redis 8", () => {
+  compareWith(
+    REDIS_8,
+    [
+      ["conditions and digests", sequenceOf(optionsOfRedis8)],
+      ["deletion policies of streams", deletingWithPolicies],
+    ],
+    [["xdelex", "none", "ids", "1", "x"]],
   );
 });

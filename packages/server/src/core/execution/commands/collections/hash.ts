@@ -12,7 +12,7 @@ import { eachMember, ReplyError } from "./collection.ts";
 import { randomFields, randomOptions } from "./hash-random.ts";
 import { countFields, fastPath, getAll, getField, getFields, hasField, lengthOfField } from "./hash-reader.ts";
 import { Hash } from "./hash-value.ts";
-import { scanMembers, scanOptions } from "./members.ts";
+import { scanChecks, scanMembers, scanOptions } from "./members.ts";
 
 const NOT_A_FLOAT = err("value is not a valid float");
 const HASH_NOT_A_FLOAT = err("hash value is not a float");
@@ -364,7 +364,7 @@ export const hashCommands: readonly CommandSpec[] = defineCommands("hash", [
   },
   {
     name: "hscan",
-    syntax: "HSCAN key cursor [MATCH pattern] [COUNT count]",
+    syntax: "HSCAN key cursor [MATCH pattern] [COUNT count] [NOVALUES]",
     summary: "Returns a batch of fields with their values, and the cursor for the next batch.",
     since: "2.8.0",
     complexity: "O(N) for N returned fields",
@@ -376,13 +376,14 @@ export const hashCommands: readonly CommandSpec[] = defineCommands("hash", [
     keyUses: ["RO access"],
     replies: ["array"],
     tips: [NONDETERMINISTIC_OUTPUT],
-    parse: scanOptions,
+    ...scanChecks("novalues"),
     run(context, slot, args) {
+      const options = scanOptions(args, "novalues");
       const hash = Hash.find(context, slot, arg(args, 0));
-      return scanMembers(hash, args, hash?.tree, (tree, items) => {
+      return scanMembers(hash, options, hash?.tree, (tree, items) => {
         if (hash?.isLive !== true) return;
         items.bulk(tree.tail);
-        items.bulk(hash.fieldValue);
+        if (!options.isNamesOnly) items.bulk(hash.fieldValue);
       });
     },
   },

@@ -4,9 +4,9 @@ import { err, NOT_AN_INTEGER } from "../errors.ts";
 import { parseInt64, parseShortInteger } from "../integer-text.ts";
 import { word } from "../keywords.ts";
 import { array, bulkText, replyObjectsMax } from "../replies.ts";
-import type { Reply } from "../types.ts";
+import type { CommandSpec, Reply } from "../types.ts";
 import { arg, throwSyntaxError } from "./arguments.ts";
-import { type Collection, ReplyError, ReplyItems, type ReplyLimit } from "./collection.ts";
+import { type Collection, ReplyError, ReplyItems, type ReplyLimit, toCheck } from "./collection.ts";
 
 const INVALID_CURSOR = err("invalid cursor");
 const PATTERN_TOO_LONG = err(`a pattern is at most ${PATTERN_BYTES_MAX} bytes long`);
@@ -40,24 +40,47 @@ interface ScanOptions {
   readonly cursor: number;
   readonly pattern: Uint8Array | undefined;
   readonly count: number;
+  /** NOVALUES or NOSCORES was given. */
+  readonly isNamesOnly: boolean;
 }
 
-/** Parses the arguments of HSCAN, SSCAN and ZSCAN. */
-export function scanOptions(args: readonly Uint8Array[]): ScanOptions {
+/** The option with which a command omits values or scores. */
+type NamesOnlyOption = "novalues" | "noscores" | "none";
+
+const OPTION_OF_OTHER_COMMAND = {
+  novalues: err("NOVALUES option can only be used in HSCAN"),
+  noscores: err("NOSCORES option can only be used in ZSCAN"),
+} as const;
+
+/** Declares the argument checks of HSCAN, SSCAN or ZSCAN. */
+export const scanChecks = (namesOnly: NamesOnlyOption): Required<Pick<CommandSpec, "check" | "checkBelowLevel3">> => ({
+  check: toCheck((args) => scanOptions(args, namesOnly)),
+  checkBelowLevel3: toCheck((args) => scanOptions(args, undefined)),
+});
+
+/** Parses the arguments of HSCAN, SSCAN and ZSCAN. Without `namesOnly`, NOVALUES and NOSCORES are unknown words. */
+export function scanOptions(args: readonly Uint8Array[], namesOnly: NamesOnlyOption | undefined): ScanOptions {
   const cursor = latin1(arg(args, 1));
   if (!/^\d{1,20}$/.test(cursor) || BigInt(cursor) >= 2n ** 64n) throw new ReplyError(INVALID_CURSOR);
   let pattern: Uint8Array | undefined;
   let count = COUNT_DEFAULT;
-  for (let at = 2; at < args.length; at += 2) {
+  let isNamesOnly = false;
+  for (let at = 2; at < args.length; at += 1) {
     const option = word(arg(args, at));
-    if (at + 1 === args.length) throwSyntaxError();
-    if (option === "match") pattern = arg(args, at + 1);
-    else if (option === "count") count = parseInteger(arg(args, at + 1));
+    if (namesOnly !== undefined && (option === "novalues" || option === "noscores")) {
+      if (option !== namesOnly) throw new ReplyError(OPTION_OF_OTHER_COMMAND[option]);
+      isNamesOnly = true;
+      continue;
+    }
+    at += 1;
+    if (at === args.length) throwSyntaxError();
+    if (option === "match") pattern = arg(args, at);
+    else if (option === "count") count = parseInteger(arg(args, at));
     else throwSyntaxError();
     if (count < 1) throwSyntaxError();
   }
   if (pattern !== undefined && pattern.length > PATTERN_BYTES_MAX) throw new ReplyError(PATTERN_TOO_LONG);
-  return { cursor: Number(cursor), pattern, count };
+  return { cursor: Number(cursor), pattern, count, isNamesOnly };
 }
 
 /**
@@ -67,11 +90,10 @@ export function scanOptions(args: readonly Uint8Array[]): ScanOptions {
  */
 export function scanMembers(
   value: Collection | undefined,
-  args: readonly Uint8Array[],
+  { cursor, pattern, count }: ScanOptions,
   tree: Tree | undefined,
   visit: (tree: Tree, items: ReplyItems) => void,
 ): Reply {
-  const { cursor, pattern, count } = scanOptions(args);
   if (value === undefined || tree === undefined || cursor >= CURSOR_END) return array([bulkText("0"), array([])]);
   const found = new ReplyItems(value.context);
   const glob = pattern === undefined ? undefined : new Glob(latin1(pattern), true);
@@ -93,11 +115,10 @@ export function scanMembers(
 /** Like `scanMembers`, for a single page that is not in hash order. It ignores the cursor and returns all members. */
 export function scanWhole(
   value: Collection | undefined,
-  args: readonly Uint8Array[],
+  { pattern }: ScanOptions,
   tree: Tree | undefined,
   visit: (tree: Tree, items: ReplyItems) => void,
 ): Reply {
-  const { pattern } = scanOptions(args);
   if (value === undefined) return array([bulkText("0"), array([])]);
   const found = new ReplyItems(value.context);
   const glob = pattern === undefined ? undefined : new Glob(latin1(pattern), true);

@@ -21,7 +21,7 @@ import {
 import { arg, throwSyntaxError } from "./arguments.ts";
 import { Collection, eachMember, findCollection, openCollection, ReplyItems, rowOf, saveAll } from "./collection.ts";
 import { InPlaceEditor } from "./in-place-editor.ts";
-import { eachRandom, parseCount, parseInteger, scanMembers, scanOptions } from "./members.ts";
+import { eachRandom, parseCount, parseInteger, scanChecks, scanMembers, scanOptions } from "./members.ts";
 import { numkeysLayout } from "./numkeys.ts";
 import { packer } from "./packer.ts";
 import { boundOf, inOrderOf } from "./rehash.ts";
@@ -372,10 +372,10 @@ export const setCommands: readonly CommandSpec[] = defineCommands("set", [
     keyUses: ["RO access"],
     replies: ["array"],
     tips: [NONDETERMINISTIC_OUTPUT],
-    parse: scanOptions,
+    ...scanChecks("none"),
     run: (context, slot, args) => {
       const set = findCollection(context, slot, arg(args, 0), SET);
-      return scanMembers(set, args, set?.tree, (tree, items) => items.bulk(tree.tail));
+      return scanMembers(set, scanOptions(args, "none"), set?.tree, (tree, items) => items.bulk(tree.tail));
     },
   },
   {

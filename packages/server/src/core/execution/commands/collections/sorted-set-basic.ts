@@ -1,4 +1,5 @@
 import type { Slot } from "../../../base/index.ts";
+import type { Tree } from "../../../storage/btree/index.ts";
 import { defineCommands } from "../define.ts";
 import { err, SYNTAX_ERROR } from "../errors.ts";
 import { ZADD } from "../events/collection-rules.ts";
@@ -19,7 +20,7 @@ import {
 } from "../types.ts";
 import { arg, throwSyntaxError } from "./arguments.ts";
 import { eachMember, ReplyError, ReplyItems } from "./collection.ts";
-import { eachRandom, parseInteger, scanMembers, scanOptions, scanWhole } from "./members.ts";
+import { eachRandom, parseInteger, scanChecks, scanMembers, scanOptions, scanWhole } from "./members.ts";
 import { parseScore, scoreOfKey } from "./score.ts";
 import { double, SortedSet, scoreText } from "./sorted-set.ts";
 import { fastPath } from "./sorted-set-editor.ts";
@@ -111,7 +112,8 @@ function addOne(context: CommandContext, slot: Slot, args: Args): Reply | undefi
   return before === undefined ? ONE : ZERO;
 }
 
-function add(context: CommandContext, slot: Slot, args: Args): Reply {
+/** Implements ZADD. */
+export function addToSortedSet(context: CommandContext, slot: Slot, args: Args): Reply {
   const done = args.length === 3 && !mayBeOption(arg(args, 1)) ? addOne(context, slot, args) : undefined;
   if (done !== undefined) return done;
   const given = addOptions(args);
@@ -203,18 +205,16 @@ function randomMembers(context: CommandContext, slot: Slot, args: Args): Reply {
 }
 
 function scan(context: CommandContext, slot: Slot, args: Args): Reply {
+  const options = scanOptions(args, "noscores");
   const set = SortedSet.find(context, slot, arg(args, 0));
-  const { byMember } = set ?? {};
-  if (byMember === undefined) {
-    return scanWhole(set?.value, args, set?.tree, (tree, items) => {
-      items.bulk(tree.tail);
-      items.add(scoreText(scoreOfKey(tree.key)));
-    });
-  }
-  return scanMembers(set?.value, args, byMember, (tree, items) => {
+  const byMember = set?.byMember;
+  const visit = (tree: Tree, items: ReplyItems): void => {
     items.bulk(tree.tail);
-    items.add(scoreText(scoreOfKey(tree.value)));
-  });
+    if (!options.isNamesOnly) items.add(scoreText(scoreOfKey(tree === byMember ? tree.value : tree.key)));
+  };
+  return byMember === undefined
+    ? scanWhole(set?.value, options, set?.tree, visit)
+    : scanMembers(set?.value, options, byMember, visit);
 }
 
 export const basicCommands: readonly CommandSpec[] = defineCommands("sorted-set", [
@@ -235,7 +235,7 @@ export const basicCommands: readonly CommandSpec[] = defineCommands("sorted-set"
     replies: ["integer", "double", "nil"],
     events: ZADD,
     parse: addOptions,
-    run: add,
+    run: addToSortedSet,
   },
   {
     name: "zincrby",
@@ -375,7 +375,7 @@ export const basicCommands: readonly CommandSpec[] = defineCommands("sorted-set"
   },
   {
     name: "zscan",
-    syntax: "ZSCAN key cursor [MATCH pattern] [COUNT count]",
+    syntax: "ZSCAN key cursor [MATCH pattern] [COUNT count] [NOSCORES]",
     summary: "Returns a batch of members with their scores, and the cursor for the next batch.",
     since: "2.8.0",
     complexity: "O(N) for N returned members",
@@ -387,7 +387,7 @@ export const basicCommands: readonly CommandSpec[] = defineCommands("sorted-set"
     keyUses: ["RO access"],
     replies: ["array"],
     tips: [NONDETERMINISTIC_OUTPUT],
-    parse: scanOptions,
+    ...scanChecks("noscores"),
     run: scan,
   },
 ]);

@@ -5,11 +5,11 @@ import type { EventName } from "./classes.ts";
 import { emitChange, expires, firstKeyOf, hasWord, NOTED } from "./rules.ts";
 import type { EventRule } from "./types.ts";
 
-const SET_WITHOUT_TTL = expires("set");
+export const SET_WITHOUT_TTL: EventRule = expires("set");
 export const SET_WITH_TTL: EventRule = expires("set", "expire");
 
 export const SET: EventRule = (command) => {
-  const options = command.args.length > 2 ? stringOptions("set", command.args) : undefined;
+  const options = command.args.length > 2 ? stringOptions("set", command.args, 2) : undefined;
   if (options?.get === true) command.emitMiss(firstKeyOf(command));
   (options?.form === undefined ? SET_WITHOUT_TTL : SET_WITH_TTL)(command);
 };
@@ -19,7 +19,7 @@ export const GETEX: EventRule = (command) => {
   if (command.reply.type !== "bulk") return;
   const change = command.changeOf(firstKeyOf(command));
   // The handler writes nothing if the key already has that expiry time.
-  if (stringOptions("getex", command.args)?.form !== undefined)
+  if (stringOptions("getex", command.args, 1)?.form !== undefined)
     command.emit(change.exists ? "expire" : "expired", change);
   else if (command.changes.length > 0) command.emit("persist", change);
 };

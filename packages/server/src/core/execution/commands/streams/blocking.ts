@@ -1,4 +1,4 @@
-import { latin1, latin1Bytes } from "../../../base/index.ts";
+import { LEVEL_3, LEVEL_NEWEST, type Level, latin1, latin1Bytes } from "../../../base/index.ts";
 import { RowKind } from "../../../storage/store/index.ts";
 import { arg } from "../collections/arguments.ts";
 import { abortable, toCheck } from "../collections/collection.ts";
@@ -11,20 +11,25 @@ import {
   type Handler,
   type KeyPositions,
   NIL,
+  ONE,
   ONE_KEY,
   type Reply,
   ZERO,
 } from "../types.ts";
 import { Group } from "./groups.ts";
-import { type EntryId, ID_ZERO, idOf, idReply, nextId } from "./id.ts";
+import { ID_ZERO, idOf, idReply, nextId } from "./id.ts";
 import { type ReadOptions, readOptions } from "./read-options.ts";
 import { Stream } from "./stream.ts";
 
 type Args = readonly Uint8Array[];
 
-/** The kinds of wait condition for a blocked client: entries after an ID, or entries not yet delivered to a group. */
+/**
+ * The kinds of wait condition for a blocked client: entries after an ID, entries not yet delivered to a group, or the
+ * entry with the stream's last ID.
+ */
 const AFTER_ID = 0;
 const NEW_TO_GROUP = 1;
+const LAST_ENTRY = 2;
 
 const COUNT = latin1Bytes("COUNT");
 const STREAMS = latin1Bytes("STREAMS");
@@ -37,7 +42,7 @@ function waitCondition(kind: number, rest: Uint8Array): Uint8Array {
 }
 
 /** Returns whether a new entry serves all clients with this wait condition. In a group, only one consumer gets it. */
-export const servesAllWaiters = (given: Uint8Array): boolean => given[0] === AFTER_ID;
+export const servesAllWaiters = (given: Uint8Array): boolean => given[0] !== NEW_TO_GROUP;
 
 /** Declares a read on streams that nodes send and clients cannot. */
 const internal = (name: string, opcode: number, arity: number, keys: KeyPositions, run: Handler): CommandSpec =>
@@ -59,6 +64,7 @@ const internal = (name: string, opcode: number, arity: number, keys: KeyPosition
 export const entriesReady: CommandSpec = internal("streams.ready", 0, 3, ONE_KEY, (context, slot, args) => {
   const given = arg(args, 1);
   const stream = Stream.find(context, slot, arg(args, 0));
+  if (given[0] === LAST_ENTRY) return stream?.seek(stream.lastId) === true ? ONE : ZERO;
   const rest = given.subarray(1);
   const after = servesAllWaiters(given) ? rest : stream && Group.find(stream, rest)?.lastId;
   if (after === undefined) return NIL;
@@ -91,7 +97,7 @@ function argsForOneKey(args: Args, { keys, ids }: ReadOptions, at: number, count
   return [...options, COUNT, latin1Bytes(`${countMax}`), STREAMS, arg(keys, at), arg(ids, at)];
 }
 
-function blockingRequestOf(args: Args, isOfGroup: boolean): BlockingRequest | undefined {
+function blockingRequestOf(args: Args, isOfGroup: boolean, level: Level): BlockingRequest | undefined {
   const options = readOptions(args, isOfGroup);
   const { keys, ids, group, blockMs, count } = options;
   if (blockMs === undefined) return undefined;
@@ -101,11 +107,15 @@ function blockingRequestOf(args: Args, isOfGroup: boolean): BlockingRequest | un
   if (group !== undefined) return { ...wait, keyConditions: keys.map(() => waitCondition(NEW_TO_GROUP, group.name)) };
   if (ids.some(isLast))
     return { ...wait, before: { spec: lastIds, args: keys, then: (reply) => resolved(args, options, reply) } };
-  const after = ids.map((id) => idOf(id));
+  const keyConditions = ids.map((id) => conditionOfId(id, level));
   // With an invalid ID, the command fails immediately instead of blocking.
-  return after.includes(undefined)
-    ? undefined
-    : { ...wait, keyConditions: after.map((id) => waitCondition(AFTER_ID, id as EntryId)) };
+  return keyConditions.every((condition) => condition !== undefined) ? { ...wait, keyConditions } : undefined;
+}
+
+function conditionOfId(text: Uint8Array, level: Level): Uint8Array | undefined {
+  if (level >= LEVEL_3 && text.length === 1 && latin1(text) === "+") return Uint8Array.of(LAST_ENTRY);
+  const id = idOf(text);
+  return id && waitCondition(AFTER_ID, id);
 }
 
 /** The hooks of XREAD and XREADGROUP, whose keys are the first half of the arguments after STREAMS. */
@@ -117,5 +127,5 @@ export const streamReadHooks = (
   keyWord: { word: "STREAMS", from: isOfGroup ? 4 : 1 },
   parse: (args) => readOptions(args, isOfGroup),
   checkFromLevel3: toCheck((args) => readOptions(args, isOfGroup, true)),
-  blocks: (args) => blockingRequestOf(args, isOfGroup),
+  blocks: (args, level = LEVEL_NEWEST) => blockingRequestOf(args, isOfGroup, level),
 });

@@ -1,5 +1,6 @@
 import type { CommandSpec } from "../types.ts";
 import { claimingCommands } from "./claiming.ts";
+import { deletingCommands } from "./deleting.ts";
 import { groupContainer } from "./group-commands.ts";
 import { groupReadingCommands } from "./group-reading.ts";
 import { infoContainer } from "./info.ts";
@@ -10,6 +11,7 @@ import { writingCommands } from "./writing.ts";
 /** All stream commands. */
 export const streamCommands: readonly CommandSpec[] = [
   ...writingCommands,
+  ...deletingCommands,
   ...readingCommands,
   ...groupReadingCommands,
   ...pendingCommands,

@@ -1,4 +1,4 @@
-import { compareBytes, latin1, mapKeyOf, type Slot } from "../../../base/index.ts";
+import { compareBytes, LEVEL_3, latin1, mapKeyOf, type Slot } from "../../../base/index.ts";
 import { arg } from "../collections/arguments.ts";
 import { ReplyError, saveAll } from "../collections/collection.ts";
 import { packer } from "../collections/packer.ts";
@@ -18,9 +18,10 @@ import { eachEntry, eachWithPrefetch, prefetchRows, Stream } from "./stream.ts";
 
 type Args = readonly Uint8Array[];
 
-const LAST_ELSEWHERE = err(
-  "The $ ID is meaningless in the context of XREADGROUP: you want to read the history of this consumer by specifying a proper ID, or use the > ID to get new messages. The $ ID would just return an empty result set.",
-);
+const onlyOfXread = (sign: string): Reply =>
+  err(
+    `The ${sign} ID is meaningless in the context of XREADGROUP: you want to read the history of this consumer by specifying a proper ID, or use the > ID to get new messages. The ${sign} ID would just return an empty result set.`,
+  );
 
 const noGroup = (key: Uint8Array, group: Uint8Array): Reply =>
   errorReply(
@@ -127,7 +128,7 @@ function readGroup(context: CommandContext, slot: Slot, args: Args): Reply {
     if (stream === undefined || group === undefined) throw new ReplyError(noGroup(key, name));
     sources.set(mapKeyOf(latin1(key)), { stream, group });
     const sign = arg(texts, at).length === 1 ? latin1(arg(texts, at)) : "";
-    if (sign === "$") throw new ReplyError(LAST_ELSEWHERE);
+    if (sign === "$" || (sign === "+" && context.level >= LEVEL_3)) throw new ReplyError(onlyOfXread(sign));
     const id = sign === ">" ? ID_MAX : parseId(arg(texts, at));
     // Redis treats the highest ID like `>`.
     return compareBytes(id, ID_MAX) === 0 ? undefined : id;

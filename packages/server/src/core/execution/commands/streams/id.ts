@@ -172,7 +172,7 @@ export function nextId(id: EntryId): EntryId | undefined {
 }
 
 /** Returns the predecessor of an ID, or undefined for the lowest ID. */
-function previousId(id: EntryId): EntryId | undefined {
+export function previousId(id: EntryId): EntryId | undefined {
   const previous = id.slice();
   for (let at = ID_BYTES - 1; at >= 0; at -= 1) {
     previous[at] = (previous[at] as number) - 1;

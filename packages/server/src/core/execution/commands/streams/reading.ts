@@ -1,4 +1,4 @@
-import { compareBytes, latin1, type Slot } from "../../../base/index.ts";
+import { compareBytes, LEVEL_3, type Level, latin1, type Slot } from "../../../base/index.ts";
 import { arg, throwSyntaxError } from "../collections/arguments.ts";
 import { ReplyError } from "../collections/collection.ts";
 import { parseInteger } from "../collections/members.ts";
@@ -11,7 +11,7 @@ import { type CommandContext, type CommandSpec, type Handler, NIL_ARRAY, ONE_KEY
 import { Batch } from "./batch.ts";
 import { streamReadHooks } from "./blocking.ts";
 import { packEntry } from "./entry.ts";
-import { type EntryId, ID_MAX, nextId, parseEnd, parseId, parseStart } from "./id.ts";
+import { type EntryId, ID_MAX, nextId, parseEnd, parseId, parseStart, previousId } from "./id.ts";
 import { type ReadOptions, readOptions } from "./read-options.ts";
 import { eachEntry, fastPath, prefetchRows } from "./stream.ts";
 
@@ -62,12 +62,14 @@ const ONLY_OF_GROUPS = err(
 );
 
 /**
- * Parses the ID after which XREAD starts. `$` means the stream's last ID, or undefined if the stream does not exist.
+ * Parses the ID after which XREAD starts. `$` means the stream's last ID, and `+` the one before it. Returns undefined if
+ * the stream has no such ID.
  */
-function parseAfterId(text: Uint8Array, exists: boolean): EntryId | undefined {
+function parseAfterId(text: Uint8Array, exists: boolean, level: Level): EntryId | undefined {
   const sign = text.length === 1 ? latin1(text) : "";
   if (sign === ">") throw new ReplyError(ONLY_OF_GROUPS);
   if (sign === "$") return exists ? fastPath.lastId : undefined;
+  if (sign === "+" && level >= LEVEL_3) return exists ? previousId(fastPath.lastId) : undefined;
   return parseId(text);
 }
 
@@ -75,7 +77,7 @@ function read(context: CommandContext, slot: Slot, args: Args): Reply {
   const { keys, ids, count }: ReadOptions = readOptions(args, false);
   prefetchRows(context, slot, keys);
   // Check each key and its ID in argument order, so that the first error is the one that is reported.
-  const afterIds = keys.map((key, at) => parseAfterId(arg(ids, at), fastPath.find(context, slot, key)));
+  const afterIds = keys.map((key, at) => parseAfterId(arg(ids, at), fastPath.find(context, slot, key), context.level));
   const batch = new Batch();
   for (const [at, key] of keys.entries()) {
     const id = afterIds[at];
@@ -141,7 +143,8 @@ export const readingCommands: readonly CommandSpec[] = defineCommands("stream", 
   {
     name: "xread",
     syntax: "XREAD [COUNT count] [BLOCK milliseconds] STREAMS key [key ...] id [id ...]",
-    summary: "Returns the entries after an ID in each stream. The ID $ is the last one. BLOCK waits for new entries.",
+    summary:
+      "Returns the entries after an ID in each stream. The ID $ is the last one, and + returns the last entry. BLOCK waits for new entries.",
     since: "5.0.0",
     complexity: "O(log N + M) to return M of N entries",
     opcode: 457,

@@ -1,4 +1,4 @@
-import { ByteReader, ByteWriter, EMPTY_BYTES, type Slot } from "../../../base/index.ts";
+import { ByteReader, ByteWriter, compareBytes, EMPTY_BYTES, type Slot } from "../../../base/index.ts";
 import { type Cursor, PageMissing, type Tree } from "../../../storage/btree/index.ts";
 import { RowKind } from "../../../storage/store/index.ts";
 import {
@@ -168,6 +168,14 @@ export class Stream {
     this.entries.insert(id, EMPTY_BYTES, fields);
     this.lastId = id;
     this.added += 1;
+  }
+
+  /** Deletes an entry. Returns false if it does not exist. */
+  delete(id: EntryId): boolean {
+    if (!this.seek(id)) return false;
+    this.entries.remove();
+    if (compareBytes(id, this.maxDeletedId) > 0) this.maxDeletedId = id;
+    return true;
   }
 
   /** Serializes the metadata, and returns the collection for the caller to pass to `saveAll`. */

@@ -4,6 +4,7 @@ import { parseInteger, parseIntegerAtLeast } from "../collections/members.ts";
 import { err, SYNTAX_ERROR } from "../errors.ts";
 import { word } from "../keywords.ts";
 import { type EntryId, ID_BYTES, type NewId, parseId, parseNewId } from "./id.ts";
+import { type DeletionPolicy, isDeletionPolicy, References } from "./references.ts";
 import type { Stream } from "./stream.ts";
 
 /**
@@ -28,6 +29,7 @@ export interface TrimPolicy {
   readonly isApproximate: boolean;
   /** The maximum number of entries to remove, or 0 for no limit. */
   readonly limit: number;
+  readonly policy: DeletionPolicy;
 }
 
 export interface TrimOptions {
@@ -56,12 +58,13 @@ function beginsId(text: Uint8Array): boolean {
 /** The options of `XADD key *`, the most common form. */
 const PLAIN: TrimOptions = { trimming: undefined, mustExist: false, id: undefined, end: 1 };
 
-/** Parses the options of XADD and XTRIM, which follow the key. */
-export function trimOptions(args: readonly Uint8Array[], isAdding: boolean): TrimOptions {
+/** Parses the options of XADD and XTRIM, which follow the key. Below format level 3 there are no deletion policies. */
+export function trimOptions(args: readonly Uint8Array[], isAdding: boolean, hasPolicies = true): TrimOptions {
   if (isAdding && isSign(args[1], "*")) return PLAIN;
   let threshold: number | EntryId | undefined;
   let isApproximate = false;
   let limit: number | undefined;
+  let policy: DeletionPolicy | undefined;
   let mustExist = false;
   let id: NewId;
   let at = 1;
@@ -78,6 +81,7 @@ export function trimOptions(args: readonly Uint8Array[], isAdding: boolean): Tri
       at += 1;
       limit = parseAmount(args[at] as Uint8Array, LIMIT_NEGATIVE);
     } else if (isAdding && option === "nomkstream") mustExist = true;
+    else if (hasPolicies && policy === undefined && isDeletionPolicy(option)) policy = option;
     else if (isAdding) {
       id = parseNewId(args[at] as Uint8Array);
       break;
@@ -89,7 +93,7 @@ export function trimOptions(args: readonly Uint8Array[], isAdding: boolean): Tri
   const trimming =
     threshold === undefined
       ? undefined
-      : { threshold, isApproximate, limit: limit ?? (isApproximate ? LIMIT_DEFAULT : 0) };
+      : { threshold, isApproximate, limit: limit ?? (isApproximate ? LIMIT_DEFAULT : 0), policy: policy ?? "keepref" };
   return { trimming, mustExist, id, end: at };
 }
 
@@ -115,9 +119,13 @@ export const needsNoTrimming = (entries: Cursor, count: number, trimming: TrimPo
 export function trim(stream: Stream, trimming: TrimPolicy): number {
   const { entries } = stream;
   const { count } = entries;
-  const { threshold } = trimming;
+  const { threshold, policy } = trimming;
   const excess = typeof threshold === "number" ? Math.max(0, count - threshold) : stream.rankOf(threshold);
   const removals = countToRemove(entries, count, excess, trimming);
+  // MAXLEN goes on past the entries that it must keep, until the stream is short enough.
+  if (policy === "acked" && removals > 0)
+    return new References(stream).deleteUnreferenced(typeof threshold === "number" ? count : excess, removals);
+  if (policy === "delref" && removals > 0) new References(stream).removeToFirst(removals);
   entries.removeRange(0, removals);
   return removals;
 }

@@ -1,6 +1,6 @@
 import { compareBytes } from "../../../base/index.ts";
 import { arg } from "../collections/arguments.ts";
-import { ReplyError } from "../collections/collection.ts";
+import { ReplyError, toCheck } from "../collections/collection.ts";
 import { parseInteger, parseIntegerAtLeast } from "../collections/members.ts";
 import { defineCommands } from "../define.ts";
 import { err, SYNTAX_ERROR, wrongArity } from "../errors.ts";
@@ -24,8 +24,8 @@ interface AddOptions extends TrimOptions {
   readonly fields: Args;
 }
 
-function addOptions(args: Args): AddOptions {
-  const { trimming, mustExist, id, end } = trimOptions(args, true);
+function addOptions(args: Args, hasPolicies = true): AddOptions {
+  const { trimming, mustExist, id, end } = trimOptions(args, true, hasPolicies);
   const fields = args.slice(end + 1);
   if (fields.length < 2 || fields.length % 2 === 1) throw new ReplyError(wrongArity("xadd"));
   if (id?.isAutoSequence === false && isZero(id.id)) throw new ReplyError(NOT_ABOVE_ZERO);
@@ -80,10 +80,7 @@ const remove: Handler = (context, slot, args) => {
   if (stream === undefined) return ZERO;
   let removed = 0;
   const step = (id: EntryId): void => {
-    if (!stream.seek(id)) return;
-    stream.entries.remove();
-    if (compareBytes(id, stream.maxDeletedId) > 0) stream.maxDeletedId = id;
-    removed += 1;
+    if (stream.delete(id)) removed += 1;
   };
   const ids = args.slice(1).map((text) => parseId(text));
   eachWithPrefetch(ids, step, (id) => stream.seek(id));
@@ -142,7 +139,8 @@ export const writingCommands: readonly CommandSpec[] = defineCommands("stream", 
   {
     name: "xadd",
     syntax:
-      "XADD key [NOMKSTREAM] [<MAXLEN | MINID> [= | ~] threshold [LIMIT count]] <* | id> field value [field value ...]",
+      "XADD key [NOMKSTREAM] [KEEPREF | DELREF | ACKED] [<MAXLEN | MINID> [= | ~] threshold [LIMIT count]] <* | id> " +
+      "field value [field value ...]",
     summary:
       "Appends an entry to a stream and returns its ID. With ~, trimming waits until 100 entries can be removed.",
     since: "5.0.0",
@@ -158,12 +156,15 @@ export const writingCommands: readonly CommandSpec[] = defineCommands("stream", 
     tips: [NONDETERMINISTIC_OUTPUT],
     isReplySelfContained: true,
     parse: addOptions,
+    checkBelowLevel3: toCheck((args) => addOptions(args, false)),
     run: add,
   },
   {
     name: "xtrim",
-    syntax: "XTRIM key <MAXLEN | MINID> [= | ~] threshold [LIMIT count]",
-    summary: "Removes the oldest entries, down to a length or up to an ID. They are freed in the background.",
+    syntax: "XTRIM key <MAXLEN | MINID> [= | ~] threshold [LIMIT count] [KEEPREF | DELREF | ACKED]",
+    summary:
+      "Removes the oldest entries, down to a length or up to an ID. They are freed in the background. DELREF and " +
+      "ACKED work as in XDELEX.",
     since: "5.0.0",
     complexity: "O(log N) for a stream of N entries",
     opcode: 451,
@@ -176,6 +177,7 @@ export const writingCommands: readonly CommandSpec[] = defineCommands("stream", 
     events: emits("xtrim"),
     tips: [NONDETERMINISTIC_OUTPUT],
     parse: (args) => trimOptions(args, false),
+    checkBelowLevel3: toCheck((args) => trimOptions(args, false, false)),
     run: trimNow,
   },
   {

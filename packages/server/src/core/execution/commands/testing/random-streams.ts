@@ -55,6 +55,7 @@ const plain: fc.Arbitrary<Command> = fc.oneof(
   call("xsetid", key, lastId, many(fc.tuple(words("entriesadded maxdeletedid x"), id), 2)),
   call("xread", count, words("streams"), key, id),
   call("xread", count, words("streams"), key, key, id, fc.oneof(id, words("$ >"))),
+  call("xread", count, words("streams"), key, key, words("+"), words("+ 0")),
   call("xread", words("block"), words("1 -1 x"), words("streams"), key, words("$")),
   others,
 );
@@ -75,7 +76,7 @@ const grouped: fc.Arbitrary<Command> = fc.oneof(
   call("xgroup", words("destroy"), key, group),
   call("xgroup", words("create setid destroy"), key, group),
   { weight: 8, arbitrary: read(count, many(words("noack"), 1), words("streams"), key, words(">")) },
-  { weight: 2, arbitrary: read(words("streams"), key, key, words(">"), fc.oneof(id, words("> 0 $"))) },
+  { weight: 2, arbitrary: read(words("streams"), key, key, words(">"), fc.oneof(id, words("> 0 $ +"))) },
   { weight: 2, arbitrary: read(count, words("streams"), key, fc.oneof(id, words("0"))) },
   { weight: 3, arbitrary: call("xack", key, group, id, many(id, 9)) },
   { weight: 2, arbitrary: call("xdel", key, id, many(id)) },
@@ -198,3 +199,25 @@ export const readingAndRemoving: fc.Arbitrary<readonly Command[]> = onLaggingStr
 export const settingCounters: fc.Arbitrary<readonly Command[]> = onLaggingStream(
   fc.oneof({ weight: 5, arbitrary: readOrRemove }, setCounters),
 );
+
+const policy = many(words("keepref delref delref acked ACKED acked"), 1);
+const someIds = fc.array(nearId, { minLength: 1, maxLength: 4 }).map((ids) => ["ids", `${ids.length}`, ...ids]);
+const deleteWithPolicy: fc.Arbitrary<Command> = fc.oneof(
+  { weight: 4, arbitrary: call("xadd", lagging, words(NEXT), words("f"), words("v")) },
+  {
+    weight: 5,
+    arbitrary: read(words("count"), words("1 3 9"), many(words("noack"), 1), words("streams"), lagging, words(">")),
+  },
+  call("xgroup", words("create"), lagging, words("h"), words("0 $")),
+  { weight: 2, arbitrary: call("xack", lagging, group, nearId, many(nearId)) },
+  { weight: 2, arbitrary: call("xdelex", lagging, policy, someIds) },
+  { weight: 3, arbitrary: call("xackdel", lagging, group, someIds, policy) },
+  { weight: 2, arbitrary: call("xtrim", lagging, nearTrimming, policy) },
+  call("xadd", lagging, policy, nearTrimming, words(NEXT), words("f"), words("v")),
+  call("xdelex", key, words("ids acked x"), words("0 1 2 ids"), words("1 x"), many(words("acked 2"), 2)),
+  { weight: 2, arbitrary: call("xrange", lagging, words("-"), words("+")) },
+  { weight: 2, arbitrary: call("xpending", lagging, group) },
+);
+
+/** Entries are deleted with the policies of Redis 8 while one or two groups read and acknowledge them. */
+export const deletingWithPolicies: fc.Arbitrary<readonly Command[]> = onLaggingStream(deleteWithPolicy);

@@ -20,6 +20,15 @@ export function valkeyVersion(): string | undefined {
   return error === undefined ? /v=(9\.[\d.]+)/.exec(stdout)?.[1] : undefined;
 }
 
+/** The name of Redis 8 on the PATH, because `redis-server` is Redis 7. */
+export const REDIS_8 = "redis-server-8";
+
+/** Returns the version of Redis 8, which has commands that Valkey lacks, or undefined if there is none. */
+export function redis8Version(): string | undefined {
+  const { error, stdout } = spawnSync(REDIS_8, ["--version"], { encoding: "utf8" });
+  return error === undefined ? /v=(8\.[\d.]+)/.exec(stdout)?.[1] : undefined;
+}
+
 /** A RESP2 connection. */
 export class Asker {
   readonly #socket: Socket;
@@ -84,7 +93,9 @@ export class RedisOracle {
     const path = join(folder, "socket");
     const options = { port: 0, unixsocket: path, save: "", appendonly: "no" };
     const args = Object.entries(options).flatMap(([name, value]) => [`--${name}`, String(value)]);
-    const process = spawn(program, args, { cwd: folder, stdio: ["ignore", "pipe", "inherit"] });
+    // SORT compares strings by the server's locale.
+    const env = { ...globalThis.process.env, LC_ALL: "C" };
+    const process = spawn(program, args, { cwd: folder, env, stdio: ["ignore", "pipe", "inherit"] });
     await new Promise<void>((resolve, reject) => {
       let log = "";
       process.stdout.on("data", (bytes: Buffer) => {

@@ -19,6 +19,7 @@ import {
   type CommandContext,
   type CommandSpec,
   commandByName,
+  doubleText,
   NOT_RESIDENT,
   type Reply,
   type RowChange,
@@ -173,7 +174,7 @@ export function shown(reply: Reply): string {
     case "set":
       return `[${reply.items.map(shown).join(" ")}]`;
     case "double":
-      return `"${Number.isFinite(reply.value) ? reply.value : reply.value > 0 ? "inf" : "-inf"}"`;
+      return `"${doubleText(reply.value, reply.decimals)}"`;
     case "named":
       return shown(array(reply.entries.map(array)));
     case "map":

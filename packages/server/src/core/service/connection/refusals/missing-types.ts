@@ -3,12 +3,6 @@ import { word } from "../../../execution/commands/index.ts";
 /** Redis commands that sherd does not implement, each group with the explanation that clients receive. */
 const UNSUPPORTED: readonly (readonly [names: string, explanation: string])[] = [
   [
-    `geoadd geodist geohash geopos georadius georadius_ro georadiusbymember georadiusbymember_ro geosearch geosearchstore`,
-    "Geospatial commands are not supported. Store coordinates in hashes and compute distances in the client.",
-  ],
-  ["pfadd pfcount pfmerge", "HyperLogLogs are not supported. Count distinct values with a set or a bitmap."],
-  ["sort sort_ro", "SORT is not supported. Use a sorted set, or sort in the client."],
-  [
     "dump restore migrate",
     "Redis' serialization format is not supported. Use `sherd copy` to copy keys to another server.",
   ],

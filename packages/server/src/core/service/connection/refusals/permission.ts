@@ -48,7 +48,7 @@ export function refusalOf(
   if (denial === undefined) return undefined;
   const context = client.transaction?.abort() === true ? "multi" : "toplevel";
   logDenial(client, shared, { ...denial, context, userName: user.name });
-  return errorReply("NOPERM", denialText(user, denial, false));
+  return denial.reply ?? errorReply("NOPERM", denialText(user, denial, false));
 }
 
 /** Returns an error if the client may no longer run a request that was built earlier. */

@@ -1,0 +1,109 @@
+import { EMPTY_BYTES, type Slot } from "../../../base/index.ts";
+import { missPage } from "../../../storage/btree/index.ts";
+import { arg } from "../collections/arguments.ts";
+import { chargeOrAbort, holdOrAbort, withHeldMemory } from "../collections/budget.ts";
+import { insertAt } from "../collections/list-push-pop.ts";
+import { packer } from "../collections/packer.ts";
+import { openForOverwrite } from "../collections/sorted-set-store.ts";
+import { LIST } from "../collections/types.ts";
+import { defineCommands, type KeyLayout, type ShardCommand } from "../define.ts";
+import { stores } from "../events/rules.ts";
+import { integer } from "../replies.ts";
+import { type CommandContext, type CommandSpec, ONE_KEY, type Reply } from "../types.ts";
+import { derivedKeysOf, type SortOptions, sortOptions } from "./options.ts";
+import { selectElements } from "./order.ts";
+import { PatternReader } from "./pattern.ts";
+
+/** The work of returning one value and of appending one to a list, in addition to that of its bytes. */
+const VALUE_WORK_BYTES = 128;
+const APPEND_WORK_BYTES = 512;
+
+/** Calls `take` with each value of the result, or with undefined for a missing one. Returns their number. */
+function eachResult(
+  context: CommandContext,
+  slot: Slot,
+  key: Uint8Array,
+  options: SortOptions,
+  take: (value: Uint8Array | undefined) => void,
+): number {
+  const { elements, order } = selectElements(context, slot, key, options);
+  const reader = new PatternReader(context, slot);
+  for (const at of order) {
+    const element = elements.tailOf(at);
+    for (const pattern of options.gets) {
+      const value = reader.valueFor(pattern, element);
+      chargeOrAbort(context, VALUE_WORK_BYTES + (value?.length ?? 0));
+      // After a miss, the result depends on what is cached. It must not decide that the reply is too large.
+      if (!reader.hasMissed) take(value);
+    }
+  }
+  return reader.hasMissed ? missPage() : order.length * options.gets.length;
+}
+
+function sort(context: CommandContext, slot: Slot, key: Uint8Array, options: SortOptions): Reply {
+  const { target } = options;
+  if (target === undefined) {
+    packer.begin(context);
+    const pack = (value: Uint8Array | undefined): void => (value === undefined ? packer.nil() : packer.bulk(value));
+    return packer.items("array", eachResult(context, slot, key, options, pack));
+  }
+  const list = openForOverwrite(context, slot, target, LIST);
+  const count = eachResult(context, slot, key, options, (value = EMPTY_BYTES) => {
+    chargeOrAbort(context, APPEND_WORK_BYTES);
+    holdOrAbort(context, value.length);
+    insertAt(list, list.tree.count, value);
+  });
+  if (count > 0) list.save();
+  else context.delete(slot, target);
+  return integer(count);
+}
+
+const sorting = (
+  mayStore: boolean,
+): KeyLayout &
+  Pick<ShardCommand, "complexity" | "level" | "arity" | "aclCategories" | "derivedKeysIn" | "parse" | "run"> => ({
+  complexity: "O(N) for N elements, and one look-up per element for each pattern",
+  level: 3,
+  arity: -2,
+  aclCategories: ["@set", "@sortedset", "@list", "@dangerous"],
+  keys: ONE_KEY,
+  keysIn(args) {
+    const { target } = sortOptions(args, mayStore);
+    return target === undefined ? [arg(args, 0)] : [arg(args, 0), target];
+  },
+  keySpecs: [{ use: "RO access", at: 1 }, { use: "RO access" }, ...(mayStore ? [{ use: "OW update" } as const] : [])],
+  derivedKeysIn: (args) => derivedKeysOf(sortOptions(args, mayStore)),
+  parse: (args) => sortOptions(args, mayStore),
+  run: (context, slot, args) =>
+    withHeldMemory(context, () => sort(context, slot, arg(args, 0), sortOptions(args, mayStore))),
+});
+
+const OPTIONS = "[BY pattern] [LIMIT offset count] [GET pattern [GET pattern ...]] [ASC | DESC] [ALPHA]";
+
+export const sortCommands: readonly CommandSpec[] = defineCommands("sort", [
+  {
+    name: "sort",
+    syntax: `SORT key ${OPTIONS} [STORE destination]`,
+    summary:
+      "Sorts a list, set or sorted set, as numbers or with ALPHA as bytes. BY and GET read the keys that result " +
+      "from replacing * with each element. STORE saves the result as a list.",
+    since: "1.0.0",
+    opcode: 493,
+    flags: ["write", "denyoom"],
+    keyUses: ["RO access", "OW update"],
+    replies: ["array", "integer"],
+    events: stores("sortstore"),
+    ...sorting(true),
+  },
+  {
+    name: "sort_ro",
+    syntax: `SORT_RO key ${OPTIONS}`,
+    summary: "Works like SORT without STORE. This is faster, because nothing is written to the log.",
+    since: "7.0.0",
+    opcode: 494,
+    flags: ["readonly"],
+    keyUses: ["RO access"],
+    replies: ["array"],
+    ...sorting(false),
+  },
+]);

@@ -1,0 +1,94 @@
+/** Reads the elements of a list, set or sorted set, and puts them into the order that SORT's options ask for. */
+
+import { EMPTY_BYTES, type Slot } from "../../../base/index.ts";
+import { ElementBatch, missPage } from "../../../storage/btree/index.ts";
+import { RowKind } from "../../../storage/store/index.ts";
+import { holdOrAbort } from "../collections/budget.ts";
+import { Collection, ReplyError, rowsOf } from "../collections/collection.ts";
+import { parseScore, SCORE_KEY_BYTES, scoreKey } from "../collections/score.ts";
+import { eachFrom } from "../collections/sorted-set-ranks.ts";
+import { LIST, SET, SORTED_SET } from "../collections/types.ts";
+import { err } from "../errors.ts";
+import { WRONG_TYPE } from "../string-row.ts";
+import type { CommandContext } from "../types.ts";
+import type { SortOptions } from "./options.ts";
+import { PatternReader } from "./pattern.ts";
+
+const NOT_A_NUMBER = err("One or more scores can't be converted into double");
+const SORTABLE = [LIST, SET, SORTED_SET];
+
+/** In alphabetic order, a missing weight comes before all others, including the empty string. */
+const MISSING = Uint8Array.of(0);
+const PRESENT = Uint8Array.of(1);
+
+/** Half the memory of a `Uint8Array` that refers to other bytes, because `holdOrAbort` doubles it. */
+const VIEW_BYTES = 48;
+
+/** The elements are the tails of a batch, and `order` lists the indexes of the selected ones. */
+export interface Selection {
+  readonly elements: ElementBatch;
+  readonly order: Uint32Array;
+}
+
+function findSource(context: CommandContext, slot: Slot, key: Uint8Array): Collection | undefined {
+  const [row = null] = rowsOf(context, slot, [key]);
+  if (row === null) return undefined;
+  const type = SORTABLE.find(({ kind }) => kind === row.kind);
+  if (type === undefined) throw new ReplyError(WRONG_TYPE);
+  return new Collection(context, slot, key, type, row);
+}
+
+/** Copies up to `count` elements, after skipping `offset` from the start or, if `isBackward`, from the end. */
+function readElements(source: Collection, offset: number, count: number, isBackward: boolean): ElementBatch {
+  const { context, tree, type } = source;
+  const elements = new ElementBatch(0);
+  eachFrom(tree, isBackward ? tree.count - 1 - offset : offset, count, isBackward ? -1 : 1, () => {
+    const element = type.kind === RowKind.list ? tree.value : tree.tail;
+    holdOrAbort(context, element.length);
+    elements.add(EMPTY_BYTES, element);
+  });
+  return elements;
+}
+
+/** Returns the weight of each element, or undefined for a missing one. Aborts if any of them is not in memory. */
+function readWeights(source: Collection, elements: ElementBatch, { by }: SortOptions): (Uint8Array | undefined)[] {
+  const reader = new PatternReader(source.context, source.slot);
+  const weights = Array.from({ length: elements.count }, (_, at) => {
+    holdOrAbort(source.context, VIEW_BYTES);
+    return reader.valueFor(by ?? "element", elements.tailOf(at));
+  });
+  return reader.hasMissed ? missPage() : weights;
+}
+
+/** Returns a batch that has a sort key for each element, at the same index. Equal numbers are ordered by element. */
+function sortKeysOf(source: Collection, elements: ElementBatch, options: SortOptions): ElementBatch {
+  const { by, isAlphabetic } = options;
+  if (by === undefined && isAlphabetic) return elements;
+  const weights = by === undefined ? undefined : readWeights(source, elements, options);
+  const keys = new ElementBatch(isAlphabetic ? PRESENT.length : SCORE_KEY_BYTES, elements.count);
+  const score = new Uint8Array(SCORE_KEY_BYTES);
+  for (let at = 0; at < elements.count; at += 1) {
+    const element = elements.tailOf(at);
+    const weight = weights === undefined ? element : weights[at];
+    const tail = isAlphabetic ? (weight ?? EMPTY_BYTES) : element;
+    holdOrAbort(source.context, keys.keyBytes + tail.length);
+    if (isAlphabetic) keys.add(weight === undefined ? MISSING : PRESENT, tail);
+    else keys.add(scoreKey(weight === undefined ? 0 : parseScore(weight, NOT_A_NUMBER), score), tail);
+  }
+  return keys;
+}
+
+export function selectElements(context: CommandContext, slot: Slot, key: Uint8Array, options: SortOptions): Selection {
+  const source = findSource(context, slot, key);
+  const { isSorting, isDescending, offset, count } = options;
+  if (source === undefined) return { elements: new ElementBatch(0), order: new Uint32Array(0) };
+  if (!isSorting && source.type !== SET) {
+    const elements = readElements(source, offset, count, isDescending);
+    return { elements, order: elements.asGiven() };
+  }
+  // The sort is stable. For a descending order, both its input and its result are reversed, so ties keep their order.
+  const elements = readElements(source, 0, source.tree.count, isDescending);
+  // A set has no order of its own, so it is sorted by name even if the options ask for no sorting.
+  const order = (isSorting ? sortKeysOf(source, elements, options) : elements).sorted();
+  return { elements, order: (isDescending ? order.reverse() : order).subarray(offset, offset + count) };
+}

@@ -1,0 +1,108 @@
+import { compareBytes } from "../../../base/index.ts";
+import { chargeOrAbort } from "../collections/budget.ts";
+import { Group } from "./groups.ts";
+import { type EntryId, nextId } from "./id.ts";
+import type { Stream } from "./stream.ts";
+
+/**
+ * What deleting an entry does about the consumer groups. `keepref` leaves the entry pending, `delref` removes it from
+ * all groups, and `acked` deletes it only if all groups have received and acknowledged it.
+ */
+export type DeletionPolicy = "keepref" | "delref" | "acked";
+
+export const isDeletionPolicy = (option: string): option is DeletionPolicy =>
+  option === "keepref" || option === "delref" || option === "acked";
+
+/** The work of one look-up in one group's pending entries. */
+const LOOKUP_WORK_BYTES = 1_024;
+
+/** The references that the consumer groups of a stream have to its entries. */
+export class References {
+  readonly #stream: Stream;
+  readonly #groups: readonly Group[];
+  /** The highest ID that all groups have received, or undefined if there is no group. */
+  readonly #receivedId: EntryId | undefined;
+
+  constructor(stream: Stream) {
+    this.#stream = stream;
+    this.#groups = Group.all(stream);
+    this.#chargeLookups();
+    this.#receivedId = this.#groups.map(({ lastId }) => lastId).sort(compareBytes)[0];
+  }
+
+  #chargeLookups(): void {
+    chargeOrAbort(this.#stream.value.context, LOOKUP_WORK_BYTES * this.#groups.length);
+  }
+
+  /** Returns true if a group has not received the entry yet, or has not acknowledged it. */
+  has(id: EntryId): boolean {
+    if (this.#receivedId !== undefined && compareBytes(id, this.#receivedId) > 0) return true;
+    this.#chargeLookups();
+    return this.#groups.some((group) => group.pending(id) !== undefined);
+  }
+
+  /** Removes an entry from the pending entries of all groups. Returns true if it was pending in any. */
+  remove(id: EntryId): boolean {
+    this.#chargeLookups();
+    let wasPending = false;
+    for (const group of this.#groups) {
+      const pending = group.pending(id);
+      if (pending === undefined) continue;
+      group.removePending(id, pending);
+      wasPending = true;
+    }
+    return wasPending;
+  }
+
+  /** For a command that is aborting: queues the pages that `has` and `remove` need. */
+  prefetch(id: EntryId): void {
+    this.#chargeLookups();
+    for (const group of this.#groups) group.prefetchPending(id, group.pending(id)?.consumer);
+  }
+
+  /** Returns the lowest ID from `from` on that is pending in any group. */
+  #nextPending(from: EntryId): EntryId | undefined {
+    this.#chargeLookups();
+    let lowest: EntryId | undefined;
+    for (const group of this.#groups) {
+      group.eachPending(from, (id) => {
+        if (lowest === undefined || compareBytes(id, lowest) < 0) lowest = id.slice();
+        return false;
+      });
+    }
+    return lowest;
+  }
+
+  /** Removes the references to the stream's first `count` entries. */
+  removeToFirst(count: number): void {
+    const stream = this.#stream;
+    for (let id = this.#nextPending(stream.firstId); id !== undefined && stream.rankOf(id) < count; ) {
+      // A reference to an entry that was deleted earlier stays, as in Redis.
+      if (stream.seek(id)) this.remove(id);
+      const next = nextId(id);
+      id = next && this.#nextPending(next);
+    }
+  }
+
+  /**
+   * Deletes up to `countMax` entries without references among the stream's first `candidates`, and returns their number.
+   * The entries between two pending ones are removed as a range, without being read.
+   */
+  deleteUnreferenced(candidates: number, countMax: number): number {
+    const stream = this.#stream;
+    const { entries } = stream;
+    const unreceived = this.#receivedId && nextId(this.#receivedId);
+    const end = Math.min(candidates, unreceived === undefined ? entries.count : stream.rankOf(unreceived));
+    let deleted = 0;
+    for (let kept = 0; deleted < countMax && kept + deleted < end; ) {
+      entries.seekAt(kept);
+      const pending = this.#nextPending(entries.key.slice());
+      const free = (pending === undefined ? entries.count : stream.rankOf(pending)) - kept;
+      const count = Math.min(free, end - kept - deleted, countMax - deleted);
+      if (count > 0) entries.removeRange(kept, kept + count);
+      else kept += 1;
+      deleted += count;
+    }
+    return deleted;
+  }
+}
