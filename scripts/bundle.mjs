@@ -5,6 +5,7 @@ import { readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { createRequire } from "node:module";
 import { dirname, join, relative } from "node:path";
 import { fileURLToPath } from "node:url";
+import { bundleConsole, isConsoleCurrent } from "./bundle-console.mjs";
 
 const PACKAGE = fileURLToPath(new URL("../packages/server", import.meta.url));
 const COMPILED = join(PACKAGE, "dist");
@@ -19,6 +20,8 @@ const ENTRIES = [
   "platform/leveldb/thread",
   "platform/leveldb/disk-worker-thread",
 ];
+/** Native modules that `ws` uses if they are installed. */
+const OPTIONAL = ["bufferutil", "utf-8-validate"];
 
 const { RECORD, folder, sources } = createRequire(import.meta.url)("../packages/server/bin/build.cjs");
 
@@ -52,6 +55,8 @@ function licences(modules) {
   });
 }
 
+const noticeOf = (modules) => licences(modules).join(`\n${"-".repeat(80)}\n`);
+
 async function bundle() {
   const { rolldown } = await import("rolldown");
   // While the record is missing, sherd starts from `dist`.
@@ -59,7 +64,13 @@ async function bundle() {
   const made = sources();
   rmSync(PROGRAM, { recursive: true, force: true });
   const input = Object.fromEntries(ENTRIES.map((name) => [name, join(COMPILED, `${name}.js`)]));
-  const build = await rolldown({ input, platform: "node", plugins: [places], checks: { eval: false } });
+  const build = await rolldown({
+    input,
+    platform: "node",
+    plugins: [places],
+    external: OPTIONAL,
+    checks: { eval: false },
+  });
   const { output } = await build.write({
     dir: PROGRAM,
     entryFileNames: "[name].js",
@@ -67,15 +78,14 @@ async function bundle() {
   });
   await build.close();
   const modules = output.flatMap((chunk) => (chunk.type === "chunk" ? Object.keys(chunk.modules) : []));
-  writeFileSync(join(PROGRAM, "NOTICE"), licences(modules).join(`\n${"-".repeat(80)}\n`));
+  writeFileSync(join(PROGRAM, "NOTICE"), noticeOf(modules));
   writeFileSync(RECORD, made);
 }
 
-if (folder() !== "program") {
-  try {
-    await bundle();
-  } catch (error) {
-    // The bundler supports fewer platforms and versions of Node than sherd does.
-    console.error("Bundling failed. sherd still works, but loads more files and starts more slowly.", error);
-  }
+try {
+  if (folder() !== "program") await bundle();
+  if (!isConsoleCurrent()) await bundleConsole(noticeOf);
+} catch (error) {
+  // The bundler supports fewer platforms and versions of Node than sherd does.
+  console.error("Bundling failed. sherd still works, but has no console, and may start more slowly.", error);
 }

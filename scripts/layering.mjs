@@ -8,6 +8,7 @@ import { cyclesIn } from "./cycles.mjs";
 
 const root = join(dirname(fileURLToPath(import.meta.url)), "..");
 const server = join(root, "packages/server/src");
+const page = join(root, "packages/console/src");
 
 /** Folders of core that only group modules. */
 const GROUPS = new Set(["storage", "execution", "replication", "service"]);
@@ -128,6 +129,7 @@ const mayImport = {
     "connection/handlers",
     "connection/transactions",
   ],
+  console: ["commands", "acl", "cluster", "node", "statistics", "connection"],
 };
 /** The same for the folders outside core. */
 const outer = {
@@ -141,7 +143,7 @@ function* sources(folder) {
   for (const entry of readdirSync(folder, { withFileTypes: true })) {
     const path = join(folder, entry.name);
     if (entry.isDirectory()) yield* sources(path);
-    else if (entry.name.endsWith(".ts")) yield path;
+    else if (/\.tsx?$/.test(entry.name)) yield path;
   }
 }
 
@@ -178,14 +180,31 @@ function problemOutside(file, target) {
   return into === from[0] || outer[from[0]]?.includes(into) ? undefined : `${from[0]} may not import ${into}`;
 }
 
+/** The console's page runs in a browser, so it shares only the RESP codec and the types of its routes with the server. */
+function problemInPage(file, target) {
+  const isPure = relative(page, file).startsWith("model/");
+  if (target === "@sherd/client/protocol") return undefined;
+  if (!target.startsWith("."))
+    return !isPure && /^(preact|uplot)\b/.test(target)
+      ? undefined
+      : "this part of the page may not import that package";
+  const into = resolve(dirname(file), target);
+  if (file === join(page, "model/api.ts") && into === join(server, "daemon/console/api.ts")) return undefined;
+  return into.startsWith(isPure ? join(page, "model") : page) ? undefined : "this part of the page may not import that";
+}
+
+function problemOf(file, target) {
+  if (file.startsWith(page)) return problemInPage(file, target);
+  return relative(server, file).startsWith("core/") ? problemInCore(file, target) : problemOutside(file, target);
+}
+
 const problems = [];
 const graph = new Map();
-for (const file of sources(server)) {
+for (const file of [...sources(server), ...sources(page)]) {
   if (isTest(file)) continue;
-  const inCore = relative(server, file).startsWith("core/");
   const targets = importsOf(file);
   for (const target of targets) {
-    const problem = inCore ? problemInCore(file, target) : problemOutside(file, target);
+    const problem = problemOf(file, target);
     if (problem !== undefined) problems.push(`${relative(root, file)}: imports ${target}: ${problem}`);
   }
   const own = targets.filter((target) => target.startsWith("."));

@@ -17,6 +17,12 @@ client.close();
 const asked = ["get", "greeting", "--protocol", "grpc", "--port", `${grpcPort}`];
 console.log(execFileSync("node_modules/.bin/sherd", asked, { encoding: "utf8" }));
 
+for (const path of ["/", "/console/app.js", "/console/app.css", "/console/api/status"]) {
+  const response = await fetch(`http://${node.host}:${httpPort}${path}`);
+  const text = await response.text();
+  if (!response.ok) throw new Error(`The console's ${path} is not served: ${text}`);
+}
+
 // The README's program, with this node's port in place of the default one.
 writeFileSync("readme.mjs", readFileSync("readme.mjs", "utf8").replace(":7379", `:${clusterPort}`));
 await import(pathToFileURL("readme.mjs").href);

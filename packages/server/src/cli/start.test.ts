@@ -35,6 +35,7 @@ test("a ready cluster prints its addresses and example commands", () => {
   expect(text).toContain("redis-cli -h 127.0.0.1 -p 6379 set greeting hello");
   expect(text).toContain("  sherd get greeting --host 127.0.0.1 --port 6379");
   expect(text).toContain("  sherd status --host 127.0.0.1 --http-port 7080");
+  expect(text).toContain("Console: http://127.0.0.1:7080/");
 });
 
 test("if a node is not ready, the other nodes are listed and used in the examples", () => {

@@ -4,6 +4,7 @@ import { fileURLToPath } from "node:url";
 import type { Command } from "commander";
 import { defaultMemoryMib } from "../daemon/default-budget.ts";
 import type { ClusterFile, LocalCluster } from "../daemon/index.ts";
+import { socketText } from "../daemon/ports.ts";
 import { nodeEnvironment, type Resolved, settingNames, variableName } from "../daemon/settings/index.ts";
 import { type TlsSettings, tlsSettings } from "../daemon/tls.ts";
 import { EXIT, type ExitCode, runSubcommand } from "./exit.ts";
@@ -120,6 +121,7 @@ export function describeReady(
       (node) =>
         `  ${node.name}  RESP ${node.host}:${node.respPort}  cluster ${node.host}:${node.clusterPort}  gRPC ${node.host}:${node.grpcPort}  HTTP ${tls === undefined ? "http" : "https"}://${node.host}:${node.httpPort}`,
     ),
+    `Console: ${tls === undefined ? "http" : "https"}://${socketText(first.host, first.httpPort)}/`,
     "Try:",
     `  redis-cli -h ${first.host} -p ${first.respPort}${tlsFlags(tls, "--cacert")} set greeting hello`,
     `  ${self} get greeting --host ${first.host} --port ${first.respPort}${tlsFlags(tls, "--ca")}`,

@@ -1,5 +1,5 @@
 import type { BudgetUse } from "../core/base/index.ts";
-import type { NodeApi } from "../core/node/index.ts";
+import type { Node } from "../core/node/index.ts";
 import { Connections } from "../core/service/connection/index.ts";
 import {
   type CallOptions,
@@ -13,6 +13,7 @@ import {
   startHttp,
   startResp,
 } from "../front/index.ts";
+import { openConsole } from "./console/index.ts";
 import type { NodeConfig } from "./node-config.ts";
 import type { NodeTls } from "./tls.ts";
 import { VERSION } from "./version.ts";
@@ -40,12 +41,7 @@ function grpcOptions(
 }
 
 /** Opens all ports or none. If one port fails, the ports opened before it are closed again. */
-export async function openFronts(
-  config: NodeConfig,
-  node: NodeApi,
-  tls: NodeTls,
-  budgetUse: BudgetUse,
-): Promise<Fronts> {
+export async function openFronts(config: NodeConfig, node: Node, tls: NodeTls, budgetUse: BudgetUse): Promise<Fronts> {
   const { addresses, logger, budget } = config;
   const onError = (error: Error): void =>
     logger.warn({ component: "front", error: error.message }, "a connection could not be accepted");
@@ -61,8 +57,10 @@ export async function openFronts(
     certificates: () => tls.facts,
     inspect: () => node.inspect(),
   });
+  const browserConsole = openConsole(config, node, connections, grpc);
   const open: Front[] = [];
   const close = async (): Promise<void> => {
+    browserConsole.close();
     await Promise.all(open.map((front) => front.close()));
   };
   try {
@@ -75,6 +73,7 @@ export async function openFronts(
         metrics,
         access,
         commandCount: () => connections.commands,
+        further: browserConsole.routes,
       }),
     );
   } catch (error) {

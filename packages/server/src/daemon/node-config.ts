@@ -9,6 +9,7 @@ import type {
   UserInfo,
 } from "../core/replication/cluster/index.ts";
 import type { DebugCommand } from "../core/service/admin/index.ts";
+import type { ConsoleSettings } from "../core/service/console/index.ts";
 import type { CertificateFacts } from "../platform/tls/index.ts";
 import type { TlsSettings } from "./tls.ts";
 
@@ -31,6 +32,8 @@ export interface GivenSettings {
   readonly insecure?: boolean;
   /** The clients that may run DEBUG. The default is none. */
   readonly debugCommand?: DebugCommand;
+  /** The default is the mode `protected`, without further host names. */
+  readonly console?: ConsoleSettings;
   /** Overrides the defaults of the gRPC server. */
   readonly grpc?: GrpcSettings;
 }

@@ -28,6 +28,7 @@ export function nodeOptions(values: SettingValues, supervised: boolean): NodeOpt
     users: { aclFile: values.aclFile, requirePass: values.requirePass },
     insecure: values.insecure === true,
     debugCommand: values.enableDebugCommand ?? "no",
+    console: { mode: values.console ?? "protected", hosts: values.consoleHosts?.match(/[^\s,]+/g) ?? [] },
     logLevel: values.logLevel ?? "info",
     logFormat: values.logFormat,
     supervised,

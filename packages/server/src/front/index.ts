@@ -1,13 +1,14 @@
 /**
- * front: the adapters between a node and its clients: RESP, gRPC and HTTP.
+ * front: the adapters between a node and its clients: RESP, gRPC, HTTP and the browser console.
  *
  * Invariants: a front makes no decisions about data, and malformed input can at worst close the connection that sent
  * it.
  *
  * It does not: know about Raft, disks or other nodes. It sees only `NodeApi`.
  */
+export { type ConsoleRequest, type ConsoleService, consoleRoutes, Refused } from "./console/index.ts";
 export { type CallOptions, type FinishedCall, GrpcStatistics, startGrpc } from "./grpc/index.ts";
-export { openHttp, startHttp } from "./http/index.ts";
+export { type FurtherRoutes, openHttp, startHttp } from "./http/index.ts";
 export type { Front, Listen } from "./listen.ts";
 export { MetricsPage } from "./metrics/index.ts";
 export { processFacts, startResp } from "./resp/index.ts";

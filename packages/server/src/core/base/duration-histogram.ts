@@ -50,6 +50,16 @@ export class DurationHistogram {
     this.record(Math.floor(durationMs * 1_000));
   }
 
+  /** Adds the durations of another histogram. */
+  add(other: DurationHistogram): void {
+    this.count += other.count;
+    this.sumUs += other.sumUs;
+    this.maxUs = Math.max(this.maxUs, other.maxUs);
+    for (let bucket = 0; bucket < BUCKETS; bucket += 1) {
+      (this.#counts[bucket] as number) += other.#counts[bucket] as number;
+    }
+  }
+
   /** Returns the maximum duration since the previous call, and resets that maximum. */
   takeRecentMaxUs(): number {
     const us = this.#recentMaxUs;

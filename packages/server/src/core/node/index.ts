@@ -18,12 +18,13 @@
 
 export type { LeaderHint } from "../replication/leadership/index.ts";
 export type { Published } from "../replication/messages/index.ts";
-export type { Request } from "../replication/replica/index.ts";
+export type { HotKey, Request } from "../replication/replica/index.ts";
 export type { NodeApi } from "./api.ts";
 export type { ChangeMembers } from "./member-changes.ts";
 export { movedTo } from "./moved.ts";
 export { Node } from "./node.ts";
 export { type OpenNodeOptions, openNode } from "./open.ts";
+export type { PeerQueries, QueryFailure } from "./peer-queries.ts";
 export type { ReplicationProgress } from "./replication-progress.ts";
 export type { LatencySource } from "./status/collector.ts";
 export type { GroupStatus, MoveState, Problem, ReplicaState, ShardUsage, StatusModel } from "./status/model.ts";

@@ -12,6 +12,7 @@ import type { Broadcast } from "./broadcast.ts";
 import type { LocalMap } from "./local-map.ts";
 import type { MapChanges } from "./map-changes.ts";
 import type { MembershipController } from "./membership-controller.ts";
+import type { PeerQueries } from "./peer-queries.ts";
 
 export interface PeerEventsDependencies {
   readonly env: Env;
@@ -27,6 +28,7 @@ export interface PeerEventsDependencies {
   readonly upgrade: Upgrade;
   readonly broadcast: Broadcast;
   readonly members: MembershipController;
+  readonly queries: PeerQueries;
   readonly replicas: ReadonlyMap<GroupId, Replica>;
   readonly warnings: RateLimitedLog;
 }
@@ -70,6 +72,7 @@ export class PeerEvents implements PeerLinksHandler {
     this.#deps.busy.linkDown(node);
     upgrade.linkDown(node);
     requests.onLinkDown(node);
+    this.#deps.queries.linkDown(node);
     leadership.unreachable(node);
     if (refused) leadership.nodeGone(node);
     env.requestIteration();
@@ -119,6 +122,10 @@ export class PeerEvents implements PeerLinksHandler {
         return deps.hints.receive(from, message.hints);
       case MessageTag.busy:
         return deps.busy.receive(from, message.notice);
+      case MessageTag.query:
+        return deps.queries.onQuery(from, message.query);
+      case MessageTag.queryReply:
+        return deps.queries.onReply(from, message.query);
       case MessageTag.mapRequest:
         return deps.map.sendTo(from);
       case MessageTag.map:

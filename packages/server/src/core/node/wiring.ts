@@ -25,6 +25,7 @@ import { MapChanges } from "./map-changes.ts";
 import { MembershipController } from "./membership-controller.ts";
 import type { NodeOptions } from "./options.ts";
 import { PeerEvents } from "./peer-events.ts";
+import { PeerQueries } from "./peer-queries.ts";
 import type { PersistQueue } from "./persist.ts";
 import { RaftEventRouter } from "./raft-events.ts";
 import { ReplicaHost } from "./replica-host.ts";
@@ -58,6 +59,7 @@ export interface NodeComponents {
   readonly slotFollower: SlotFollower;
   readonly broadcast: Broadcast;
   readonly mapChanges: MapChanges;
+  readonly queries: PeerQueries;
   readonly host: ReplicaHost;
   readonly loop: EventLoop;
   readonly logEvents: LogEvents;
@@ -150,6 +152,7 @@ export function wireNode(options: NodeOptions): NodeComponents {
     broadcast,
     mapChanges,
     members,
+    queries: new PeerQueries({ ...base, upgrade }),
   };
   map.onChange((newer) => {
     options.onMap?.(newer);

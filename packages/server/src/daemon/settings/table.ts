@@ -45,6 +45,8 @@ export interface SettingValues {
   readonly aclFile?: string;
   readonly requirePass?: string;
   readonly insecure?: boolean;
+  readonly console?: "no" | "protected" | "yes";
+  readonly consoleHosts?: string;
   readonly enableDebugCommand?: "no" | "local" | "yes";
 }
 
@@ -233,7 +235,7 @@ export const SETTINGS: { readonly [Name in SettingName]-?: SettingOf<NonNullable
   clusterPort: port("RESP port that redirects clients, like Redis Cluster", DEFAULT_PORTS.clusterPort),
   grpcPort: port("gRPC port", DEFAULT_PORTS.grpcPort),
   peerPort: port("port for traffic between nodes", DEFAULT_PORTS.peerPort),
-  httpPort: port("HTTP port for health checks, status and metrics", DEFAULT_PORTS.httpPort),
+  httpPort: port("HTTP port for the console, health checks, status and metrics", DEFAULT_PORTS.httpPort),
   seeds: {
     type: "sockets",
     group: "Addresses",
@@ -323,6 +325,21 @@ export const SETTINGS: { readonly [Name in SettingName]-?: SettingOf<NonNullable
     help: "allow listening on non-loopback addresses without TLS or passwords; for trusted networks only",
     commands: NODES_AND_SUPERVISORS,
     default: false,
+  },
+  console: {
+    type: "choice",
+    group: "Security",
+    help: "serve the browser console on the HTTP port; if protected, other hosts need a password or a certificate for more than the status",
+    commands: NODES_AND_SUPERVISORS,
+    choices: ["no", "protected", "yes"],
+    default: "protected",
+  },
+  consoleHosts: {
+    type: "text",
+    group: "Security",
+    help: "comma-separated host names under which the console may be opened, besides the node's host, localhost and IP addresses",
+    commands: NODES_AND_SUPERVISORS,
+    defaultText: "none",
   },
   enableDebugCommand: {
     type: "choice",

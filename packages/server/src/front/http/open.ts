@@ -1,6 +1,7 @@
-import { createServer, type RequestListener, type Server } from "node:http";
+import { createServer, type IncomingMessage, type RequestListener, type Server, ServerResponse } from "node:http";
 import { createServer as createHttpsServer } from "node:https";
 import type { Socket } from "node:net";
+import type { Duplex } from "node:stream";
 import { guardTlsServer, tlsServerOptions } from "../../platform/tls/index.ts";
 import { CLOSE_GRACE_MS, type Front, type Listen, listen } from "../listen.ts";
 
@@ -12,12 +13,22 @@ export interface HttpPort extends Listen {
   readonly what: string;
   /** Connections beyond this number are closed. */
   readonly connectionsMax: number;
+  /** Takes over a connection that asks for another protocol, or returns false. `close` destroys such connections. */
+  readonly onUpgrade?: ((request: IncomingMessage, socket: Duplex, head: Buffer) => boolean) | undefined;
 }
 
 /** Starts an HTTP or HTTPS server. Rejects with the same errors as `listen`. */
 export async function openHttp(options: HttpPort, onRequest: RequestListener): Promise<Front> {
   const { server, endHandshakes } = httpServer(options, onRequest);
-  const unused = unusedConnections(server, options.tls !== undefined);
+  const unused = unusedConnections(server, options.tls !== undefined, options.onUpgrade !== undefined);
+  const { onUpgrade } = options;
+  if (onUpgrade !== undefined) {
+    server.on("upgrade", (request: IncomingMessage, socket: Duplex, head: Buffer) => {
+      // Node has removed its own listener. The `close` event follows the error.
+      socket.on("error", () => {});
+      if (!onUpgrade(request, socket, head)) ignoreUpgrade(request, onRequest);
+    });
+  }
   server.maxConnections = options.connectionsMax;
   const port = await listen(server, options.what, options);
   return {
@@ -37,17 +48,29 @@ export async function openHttp(options: HttpPort, onRequest: RequestListener): P
   };
 }
 
+/** Answers the request in HTTP/1.1. Some clients, such as Java's, offer an upgrade to HTTP/2 with every request. */
+function ignoreUpgrade(request: IncomingMessage, onRequest: RequestListener): void {
+  const { socket } = request;
+  const response = new ServerResponse(request);
+  response.shouldKeepAlive = false;
+  response.assignSocket(socket);
+  response.once("finish", () => socket.destroySoon());
+  socket.setTimeout(REQUEST_MS_MAX, () => socket.destroy());
+  onRequest(request, response);
+}
+
 /**
  * Tracks the connections that have not sent a request yet, such as those that browsers and load balancers open in
- * advance. Node's `closeIdleConnections` does not close them.
+ * advance, and those that ask for an upgrade. Node's `closeIdleConnections` does not close them.
  */
-function unusedConnections(server: Server, isSecure: boolean): ReadonlySet<Socket> {
+function unusedConnections(server: Server, isSecure: boolean, upgrades: boolean): ReadonlySet<Socket> {
   const unused = new Set<Socket>();
   server.on(isSecure ? "secureConnection" : "connection", (socket: Socket) => {
     unused.add(socket);
     socket.once("close", () => unused.delete(socket));
   });
   server.on("request", ({ socket }) => unused.delete(socket));
+  if (upgrades) server.on("upgrade", ({ socket }) => unused.add(socket));
   return unused;
 }
 

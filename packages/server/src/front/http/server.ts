@@ -6,13 +6,20 @@ import { type NodeApi, type ShardUsage, type StatusModel, toNodeStatus } from ".
 import { originalIdOf } from "../../core/replication/cluster/index.ts";
 import { refusalOf } from "../credentials.ts";
 import type { Front, Listen } from "../listen.ts";
-import { openHttp } from "./open.ts";
+import { type HttpPort, openHttp } from "./open.ts";
 
 /** The maximum number of HTTP connections. Further connections are closed. */
 export const HTTP_CONNECTIONS_MAX = 1_024;
 
 /** The status must arrive in time even if the disk hangs. */
 const USAGE_MS_MAX = 1_000;
+
+/** Routes that share the port. Each function returns false if the request is not for them. */
+export interface FurtherRoutes {
+  /** Gets only GET and HEAD requests. */
+  onRequest(request: IncomingMessage, response: ServerResponse, path: string): boolean;
+  readonly onUpgrade: NonNullable<HttpPort["onUpgrade"]>;
+}
 
 export interface HttpOptions extends Listen {
   /** Restricts `/status` and `/metrics` to users who may run INFO. If it is undefined, they are unrestricted. */
@@ -21,11 +28,14 @@ export interface HttpOptions extends Listen {
   readonly commandCount?: () => number;
   /** The page that `/metrics` serves. */
   readonly metrics?: { readonly contentType: string; text(): Promise<string> };
+  readonly further?: FurtherRoutes | undefined;
 }
 
 /** Serves `/healthz`, `/readyz`, `/status` and `/metrics`. */
 export function startHttp(node: NodeApi, options: HttpOptions): Promise<Front> {
-  return openHttp({ ...options, what: "HTTP", connectionsMax: HTTP_CONNECTIONS_MAX }, (request, response) => {
+  const { further } = options;
+  const port = { ...options, what: "HTTP", connectionsMax: HTTP_CONNECTIONS_MAX, onUpgrade: further?.onUpgrade };
+  return openHttp(port, (request, response) => {
     const [path = "", query] = (request.url ?? "").split("?", 2);
     request.resume();
     if (request.method !== "GET" && request.method !== "HEAD") {
@@ -33,6 +43,7 @@ export function startHttp(node: NodeApi, options: HttpOptions): Promise<Front> {
       send(response, 405, "text/plain", "only GET and HEAD are supported\n");
       return;
     }
+    if (further?.onRequest(request, response, path) === true) return;
     const forbidden = PROTECTED.has(path) ? statusForbidden(node, options.access, request) : undefined;
     if (forbidden !== undefined) {
       refuse(response, forbidden);

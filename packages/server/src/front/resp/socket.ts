@@ -3,7 +3,7 @@ import type { ClientSocket } from "../../core/service/connection/index.ts";
 import { SocketWriter } from "../../platform/net/index.ts";
 import type { ThrottledSocket } from "./input-throttle.ts";
 
-const address = (host: string | undefined, port: number | undefined): string =>
+export const socketAddress = (host: string | undefined, port: number | undefined): string =>
   host === undefined ? "?" : host.includes(":") ? `[${host}]:${port}` : `${host}:${port}`;
 
 /** Adapts a TCP socket to `ClientSocket`. */
@@ -20,8 +20,8 @@ export class TcpClientSocket implements ClientSocket, ThrottledSocket {
   constructor(socket: Socket) {
     this.#socket = socket;
     this.#writer = new SocketWriter(socket);
-    this.remoteAddress = address(socket.remoteAddress, socket.remotePort);
-    this.localAddress = address(socket.localAddress, socket.localPort);
+    this.remoteAddress = socketAddress(socket.remoteAddress, socket.remotePort);
+    this.localAddress = socketAddress(socket.localAddress, socket.localPort);
   }
 
   get pendingBytes(): number {

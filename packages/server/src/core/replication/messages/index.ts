@@ -4,5 +4,6 @@ export { type BusyNotice, encodeBusyNotice } from "./busy-notice.ts";
 export * from "./forward.ts";
 export { encodeMessagePart, type MessagePart } from "./message-part.ts";
 export * from "./messages.ts";
+export { encodeQuery, type QueryMessage } from "./query.ts";
 export * from "./reply-transfer.ts";
 export { MessageTag } from "./tags.ts";

@@ -24,6 +24,7 @@ import { type ClusterMap, decodeMap, type GroupReport, type GroupStep, type Node
 import { type BusyNotice, decodeBusyNotice } from "./busy-notice.ts";
 import { decodeForward, decodeForwardReply, type Forward, type ForwardReply } from "./forward.ts";
 import { decodeMessagePart, type MessagePart } from "./message-part.ts";
+import { decodeQuery, type QueryMessage } from "./query.ts";
 import { decodeReplyPiece, decodeReplyPull, type ReplyPiece, type ReplyPull } from "./reply-transfer.ts";
 import { MessageTag } from "./tags.ts";
 
@@ -103,6 +104,7 @@ export type PeerMessage =
   | { readonly tag: typeof MessageTag.replyPull; readonly pull: ReplyPull }
   | { readonly tag: typeof MessageTag.replyPiece; readonly piece: ReplyPiece }
   | { readonly tag: typeof MessageTag.hints; readonly hints: Hints }
+  | { readonly tag: typeof MessageTag.query | typeof MessageTag.queryReply; readonly query: QueryMessage }
   | { readonly tag: typeof MessageTag.mapRequest }
   | { readonly tag: typeof MessageTag.map; readonly map: ClusterMap }
   | { readonly tag: typeof MessageTag.published; readonly published: Published }
@@ -134,6 +136,9 @@ export function decodeMessage(bytes: Uint8Array): PeerMessage {
       return { tag, piece: decodeReplyPiece(input) };
     case MessageTag.hints:
       return { tag, hints: decodeHints(input) };
+    case MessageTag.query:
+    case MessageTag.queryReply:
+      return { tag, query: decodeQuery(input) };
     case MessageTag.mapRequest:
       return { tag };
     case MessageTag.map:

@@ -16,4 +16,6 @@ export const MessageTag = {
   replyPull: 40,
   replyPiece: 41,
   busy: 50,
+  query: 90,
+  queryReply: 91,
 } as const;

@@ -17,6 +17,8 @@
  * This folder does not find leaders (`leadership/` and `routing/` do). It does not tick or write the WAL: the node
  * does that for all of its replicas.
  */
+
+export type { HotKey } from "./hot-keys.ts";
 export { MOVE_LIMITS, type MoveLimits } from "./move-limits.ts";
 export { ReadLease } from "./read-lease.ts";
 export { positionWithoutRows, type RecoveryPlan, recoverGroup } from "./recover.ts";

@@ -1,6 +1,7 @@
 import { SLOT_COUNT, type Slot, type SlotRange } from "../../base/index.ts";
 import { type CommandSpec, type Reply, replyBytes } from "../../execution/commands/index.ts";
 import { isClientCommand } from "../../execution/state-machine/index.ts";
+import { type HotKey, HotKeys } from "./hot-keys.ts";
 
 /** The counters of a slot are adjacent, so that a command touches one cache line. */
 const COMMANDS = 0;
@@ -14,6 +15,8 @@ const FRAMING_BYTES = 6;
 /** Recent commands lose half their weight in this time. */
 const HALF_LIFE_MS = 15_000;
 const DECAY_INTERVAL_MS = 5_000;
+/** Keys are counted only until this long after someone last asked for the hot ones. */
+const HOT_KEYS_MS = 15_000;
 
 interface Request {
   readonly spec: Pick<CommandSpec, "name" | "opcode">;
@@ -35,6 +38,8 @@ export class SlotLoad {
   /** The time that the recent commands span, up to the last decay. It decays with them. */
   #spanMs = 0;
   #decayedAtMs: number | undefined;
+  #hotKeys: HotKeys | undefined = undefined;
+  #hotKeysUntilMs = 0;
 
   countRequest({ spec, slot }: Request, args: readonly Uint8Array[]): void {
     if (!isClientCommand(spec.opcode)) return;
@@ -45,6 +50,8 @@ export class SlotLoad {
     (counters[at + COMMANDS] as number) += 1;
     (counters[at + RECENT_COMMANDS] as number) += 1;
     (counters[at + BYTES_IN] as number) += bytes;
+    // The arguments of EXEC are encoded commands, not keys.
+    if (this.#hotKeys !== undefined && spec.name !== "exec") this.#hotKeys.count(slot, args);
   }
 
   countReply({ spec, slot }: Request, reply: Reply): void {
@@ -57,6 +64,7 @@ export class SlotLoad {
   }
 
   tick(nowMs: number): void {
+    if (nowMs >= this.#hotKeysUntilMs) this.#hotKeys = undefined;
     this.#decayedAtMs ??= nowMs;
     const elapsedMs = nowMs - this.#decayedAtMs;
     if (elapsedMs < DECAY_INTERVAL_MS) return;
@@ -73,6 +81,22 @@ export class SlotLoad {
   countsOf(slot: number): SlotCounts {
     const [commands = 0, , bytesIn = 0, bytesOut = 0] = this.#counters.subarray(slot * FIELDS, (slot + 1) * FIELDS);
     return { commands, bytesIn, bytesOut };
+  }
+
+  /** Returns the keys with the most commands. Counting begins with the first call, which therefore returns none. */
+  hotKeys(count: number, nowMs: number): HotKey[] {
+    this.#hotKeys ??= new HotKeys(nowMs);
+    this.#hotKeysUntilMs = nowMs + HOT_KEYS_MS;
+    return this.#hotKeys.top(count, nowMs);
+  }
+
+  /** Sums the commands since the start of the process over consecutive ranges of slots. */
+  commandsByRange(slotsPerRange: number): number[] {
+    const sums = new Array<number>(SLOT_COUNT / slotsPerRange).fill(0);
+    for (let slot = 0; slot < SLOT_COUNT; slot += 1) {
+      (sums[Math.floor(slot / slotsPerRange)] as number) += this.#counters[slot * FIELDS + COMMANDS] as number;
+    }
+    return sums;
   }
 
   /** An exponentially weighted average, in which the last half minute counts most. */

@@ -1,0 +1,1 @@
+export type * from "../../../server/src/daemon/console/api.ts";

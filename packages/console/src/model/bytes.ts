@@ -1,0 +1,56 @@
+/** Converts between bytes and text. The escaped form is exact: every string of bytes has one, and returns from it. */
+
+const encoder = new TextEncoder();
+const decoder = new TextDecoder("utf-8", { ignoreBOM: true });
+
+/** In bytes that were decoded as latin1: a valid UTF-8 sequence of several bytes, or any single byte. */
+const CHARACTER =
+  /[\xc2-\xdf][\x80-\xbf]|(?:\xe0[\xa0-\xbf]|[\xe1-\xec\xee\xef][\x80-\xbf]|\xed[\x80-\x9f])[\x80-\xbf]|(?:\xf0[\x90-\xbf]|[\xf1-\xf3][\x80-\xbf]|\xf4[\x80-\x8f])[\x80-\xbf]{2}|[^ -[\]-~]/g;
+/** Characters that are invisible, look like a space, or reorder the text around them. */
+const INVISIBLE = /[\p{C}\p{Z}]/u;
+const SHORT: Readonly<Record<string, string>> = { "\\": "\\\\", "\n": "\\n", "\r": "\\r", "\t": "\\t" };
+const OF_SHORT: Readonly<Record<string, string>> = { n: "\n", r: "\r", t: "\t", "\\": "\\", '"': '"' };
+
+export const utf8Bytes = (text: string): Uint8Array => encoder.encode(text);
+export const utf8 = (bytes: Uint8Array): string => decoder.decode(bytes);
+export const latin1Bytes = (text: string): Uint8Array => Uint8Array.from(text, (one) => one.charCodeAt(0));
+export const latin1 = (bytes: Uint8Array): string => Array.from(bytes, (byte) => String.fromCharCode(byte)).join("");
+
+export const bytesEqual = (left: Uint8Array, right: Uint8Array): boolean =>
+  left.length === right.length && left.every((byte, at) => byte === right[at]);
+
+const hex = (bytes: string): string =>
+  Array.from(bytes, (one) => `\\x${one.charCodeAt(0).toString(16).padStart(2, "0")}`).join("");
+
+function escapeAllBut(kept: string, bytes: Uint8Array): string {
+  return latin1(bytes).replace(CHARACTER, (found) => {
+    if (found.length === 1) return kept.includes(found) ? found : (SHORT[found] ?? hex(found));
+    const character = utf8(latin1Bytes(found));
+    return INVISIBLE.test(character) ? hex(found) : character;
+  });
+}
+
+/** Shows visible UTF-8 as it is, and everything else as `\\`, `\n`, `\r`, `\t` or `\xNN`. */
+export const escaped = (bytes: Uint8Array): string => escapeAllBut("", bytes);
+
+/** The inverse of `escaped`. A backslash that begins no escape stands for itself. */
+export function unescaped(text: string): Uint8Array {
+  const bytes = latin1(utf8Bytes(text)).replace(/\\(x[0-9a-fA-F]{2}|[nrt\\"])/g, (_, name: string) => {
+    return OF_SHORT[name] ?? String.fromCharCode(Number.parseInt(name.slice(1), 16));
+  });
+  return latin1Bytes(bytes);
+}
+
+/** Returns the bytes as text if a text field can hold them unchanged and shows all of them. */
+export function plainText(bytes: Uint8Array): string | undefined {
+  const text = utf8(bytes);
+  return escapeAllBut("\\\n\t", bytes) === text ? text : undefined;
+}
+
+/** Like `escaped`, for at most `bytesMax` bytes. */
+export const preview = (bytes: Uint8Array, bytesMax = 256): string =>
+  bytes.length <= bytesMax ? escaped(bytes) : `${escaped(bytes.subarray(0, bytesMax))}…`;
+
+/** Returns the glob pattern that matches everything with this prefix. */
+export const prefixPattern = (prefix: Uint8Array): Uint8Array =>
+  latin1Bytes(`${latin1(prefix).replace(/[*?[\]\\]/g, "\\$&")}*`);

@@ -1,0 +1,111 @@
+import { RespError, RespMap, RespPush, type RespValue } from "@sherd/client/protocol";
+import { escaped, preview, unescaped, utf8, utf8Bytes } from "./bytes.ts";
+
+/** A longer reply is cut off, because the browser would take seconds to lay it out. */
+const LINES_MAX = 2_000;
+const STRING_BYTES_MAX = 16 * 1024;
+const TEXT_BYTES_MAX = 1024 * 1024;
+
+/** Splits a line as redis-cli does: double quotes allow escapes, and single quotes allow only `\'`. */
+export function splitLine(line: string): Uint8Array[] {
+  const word = /\s*(?:"((?:[^"\\]|\\.)*)"|'((?:\\'|[^'])*)'|([^\s"']\S*))(?=\s|$)/y;
+  const args: Uint8Array[] = [];
+  while (word.lastIndex < line.trimEnd().length) {
+    const [found, double, single, bare = ""] = word.exec(line) ?? [];
+    if (found === undefined) throw new Error("A quotation mark is not closed, or is not followed by a space.");
+    args.push(double === undefined ? utf8Bytes(single?.replaceAll("\\'", "'") ?? bare) : unescaped(double));
+  }
+  return args;
+}
+
+/** Returns the line without the passwords in it, for the transcript and the history. */
+export const redacted = (line: string): string =>
+  line.replace(
+    /^(\s*(?:auth|hello\s.*?auth|migrate\s.*?auth2?|acl\s+setuser\s+\S+|config\s+set\s.*?pass))\s.*/is,
+    "$1 …",
+  );
+
+export interface CommandDoc {
+  /** In upper case, such as `GET` or `CONFIG SET`. */
+  readonly name: string;
+  readonly syntax: string;
+  readonly summary: string;
+}
+
+function pairsOf(reply: RespValue | undefined): (readonly [string, RespValue])[] {
+  const items = Array.isArray(reply) ? (reply as RespValue[]) : [];
+  return items.flatMap((name, at) => (at % 2 === 0 ? [[textOf(name), items[at + 1] ?? null] as const] : []));
+}
+
+const textOf = (value: RespValue | undefined): string => (value instanceof Uint8Array ? utf8(value) : "");
+
+/** Reads the RESP2 reply of COMMAND DOCS. */
+export function docsOf(reply: RespValue | undefined): CommandDoc[] {
+  return pairsOf(reply).flatMap(([name, doc]) => {
+    const fields = new Map(pairsOf(doc));
+    const [syntax, summary] = [textOf(fields.get("syntax")), textOf(fields.get("summary"))];
+    return [{ name: name.replace("|", " ").toUpperCase(), syntax, summary }, ...docsOf(fields.get("subcommands"))];
+  });
+}
+
+export interface Completion {
+  /** The commands, subcommands or options that begin with the last word of the line. */
+  readonly words: readonly string[];
+  /** The command of the line, if it is known. */
+  readonly doc: CommandDoc | undefined;
+}
+
+export function complete(line: string, docs: readonly CommandDoc[]): Completion {
+  const typed = line.trimStart().toUpperCase().split(/\s+/);
+  const last = typed.at(-1) as string;
+  const named = (length: number): CommandDoc | undefined =>
+    docs.find(({ name }) => name === typed.slice(0, length).join(" "));
+  const doc = named(2) ?? named(1);
+  const before = typed.length === 1 ? "" : `${typed.slice(0, -1).join(" ")} `;
+  const names = docs.filter(({ name }) => name.startsWith(before)).map(({ name }) => name.slice(before.length));
+  const options = doc?.syntax.slice(doc.name.length).match(/\b[A-Z][A-Z0-9_-]+\b/g) ?? [];
+  const known = names.length > 0 ? names.filter((name) => !name.includes(" ")) : options;
+  const mayBeEmpty = typed.length === 2 && names.length > 0;
+  const words = last === "" && !mayBeEmpty ? [] : [...new Set(known)].filter((word) => word.startsWith(last)).sort();
+  return { words, doc };
+}
+
+export const withLastWord = (line: string, word: string): string =>
+  `${line.slice(0, line.search(/(?<!\S)\S*$/))}${word} `;
+
+/** The commands whose reply is a text of several lines. */
+const REPLIES_WITH_TEXT = /^\s*(info|lolwut|client\s+(list|info)|cluster\s+(info|nodes)|\w+\s+doctor)\b/i;
+
+/** Formats the reply to a line as redis-cli does. */
+export function replyText(reply: RespValue, line = ""): string {
+  if (reply instanceof Uint8Array && reply.length <= TEXT_BYTES_MAX && REPLIES_WITH_TEXT.test(line)) {
+    const lines = utf8(reply).trimEnd().split(/\r?\n/);
+    return lines.map((one) => escaped(utf8Bytes(one))).join("\n");
+  }
+  const lines: string[] = [];
+  for (const one of linesOf(reply)) {
+    if (lines.length === LINES_MAX) return `${lines.join("\n")}\n(only the first ${LINES_MAX} lines are shown)`;
+    lines.push(one);
+  }
+  return lines.join("\n");
+}
+
+function* linesOf(reply: RespValue): Generator<string> {
+  if (reply === null) yield "(nil)";
+  else if (reply instanceof Uint8Array) yield `"${preview(reply, STRING_BYTES_MAX).replaceAll('"', '\\"')}"`;
+  else if (reply instanceof RespError) yield `(error) ${reply.message}`;
+  else if (typeof reply === "string") yield reply;
+  else if (typeof reply === "boolean") yield `(${reply})`;
+  else if (typeof reply !== "object") yield `(${Number.isInteger(Number(reply)) ? "integer" : "double"}) ${reply}`;
+  else {
+    const items = reply instanceof RespMap ? reply.entries.flat() : reply instanceof RespPush ? reply.items : reply;
+    if (items.length === 0) yield "(empty array)";
+    for (const [at, item] of items.entries()) {
+      let label = `${at + 1}) `.padStart(`${items.length}) `.length);
+      for (const line of linesOf(item)) {
+        yield label + line;
+        label = " ".repeat(label.length);
+      }
+    }
+  }
+}

@@ -1,0 +1,109 @@
+/** The commands that list keys, describe one, and change a key as a whole or as a string. */
+import { latin1, prefixPattern } from "./bytes.ts";
+import { COLLECTIONS } from "./collections.ts";
+import { bytesIn, type Caller, type ReadPage, scanPages } from "./commands.ts";
+import { type Form, fieldsOf, seconds } from "./forms.ts";
+
+const EMPTY = new Uint8Array(0);
+export const TYPES: readonly string[] = ["string", ...COLLECTIONS.keys()];
+
+export interface KeyRow {
+  readonly key: Uint8Array;
+  readonly type: string;
+}
+
+/** SCAN also lists the keys that the user may not read. */
+async function typeOf(caller: Caller, key: Uint8Array): Promise<string> {
+  try {
+    return (await caller.call(["TYPE", key])) as string;
+  } catch (error) {
+    if ((error as Error).message.startsWith("NOPERM")) return "no access";
+    throw error;
+  }
+}
+
+const byName = new Intl.Collator("en", { numeric: true });
+
+/** An empty `type` selects all types. */
+export const keyPages = (prefix: Uint8Array, type: string): ReadPage<KeyRow> =>
+  scanPages({
+    command: ["SCAN"],
+    filter: [...(prefix.length === 0 ? [] : ["MATCH", prefixPattern(prefix)]), ...(type === "" ? [] : ["TYPE", type])],
+    itemsIn: bytesIn,
+    rowsOf: (keys, caller) => {
+      const sorted = [...new Map(keys.map((key) => [latin1(key), key]))].sort(([a], [b]) => byName.compare(a, b));
+      return Promise.all(sorted.map(async ([, key]) => ({ key, type: await typeOf(caller, key) })));
+    },
+  });
+
+export interface KeyFacts {
+  /** `none` if the key does not exist. */
+  readonly type: string;
+  readonly ttlMs: number | undefined;
+  /** The number of bytes or elements. */
+  readonly length: number;
+}
+
+export async function describeKey(caller: Caller, key: Uint8Array): Promise<KeyFacts> {
+  const [type, ttlMs] = (await Promise.all([caller.call(["TYPE", key]), caller.call(["PTTL", key])])) as [
+    string,
+    number,
+  ];
+  const measure = type === "string" ? "STRLEN" : COLLECTIONS.get(type)?.length;
+  const length = measure === undefined ? 0 : Number(await caller.call([measure, key]));
+  return { type, ttlMs: ttlMs < 0 ? undefined : Number(ttlMs), length };
+}
+
+export const ttlForm = (key: Uint8Array, { ttlMs }: KeyFacts): Form => ({
+  fields: fieldsOf({ "TTL in seconds": ttlMs === undefined ? "" : `${Math.ceil(ttlMs / 1_000)}` }),
+  change: ([ttl = EMPTY]) => ({ writes: [ttl.length === 0 ? ["PERSIST", key] : ["EXPIRE", key, seconds(ttl)]] }),
+});
+
+/** The form that creates a key has the name as its first field. */
+export function newKeyForm(type: string): Form {
+  const rest = (key: Uint8Array): Form =>
+    COLLECTIONS.get(type)?.add(key) ?? {
+      fields: fieldsOf({ Value: EMPTY }),
+      change: ([value = EMPTY]) => ({ writes: [["SET", key, value]] }),
+    };
+  return {
+    fields: [...fieldsOf({ Key: EMPTY }), ...rest(EMPTY).fields],
+    change: ([key = EMPTY, ...values]) => ({
+      guard: { read: ["EXISTS", key], reply: 0, otherwise: "This key exists already." },
+      writes: rest(key).change(values).writes,
+    }),
+  };
+}
+
+export const STRING_PAGE_BYTES: number = 64 * 1024;
+
+export interface StringPart {
+  readonly offset: number;
+  readonly bytes: Uint8Array;
+  readonly edit: Form;
+}
+
+/** Each page has one part. A string of one page is replaced when it is edited, and a longer one is overwritten in place. */
+export function stringPages(key: Uint8Array, start: string): ReadPage<StringPart> {
+  return async (caller) => {
+    if (!/^\d{0,10}$/.test(start)) throw new Error("The offset must be a whole number.");
+    const offset = Number(start);
+    const read = ["GETRANGE", key, `${offset}`, `${offset + STRING_PAGE_BYTES}`];
+    // One more byte is read, to learn whether the string goes on.
+    const reply = (await caller.call(read)) as Uint8Array;
+    const bytes = reply.subarray(0, STRING_PAGE_BYTES);
+    const isLast = reply.length === bytes.length;
+    const edit: Form = {
+      fields: fieldsOf({ Value: bytes }),
+      change([next = EMPTY]) {
+        const guard = { read, reply };
+        if (offset === 0 && isLast) return { guard, writes: [["SET", key, next, "KEEPTTL"]] };
+        if (next.length < bytes.length || (next.length > bytes.length && !isLast)) {
+          throw new Error(`This part of a long string must keep its ${bytes.length} bytes, but has ${next.length}.`);
+        }
+        return { guard, writes: [["SETRANGE", key, `${offset}`, next]] };
+      },
+    };
+    return { rows: [{ offset, bytes, edit }], next: isLast ? undefined : stringPages(key, `${offset + bytes.length}`) };
+  };
+}

@@ -1,0 +1,131 @@
+import { RespError, type RespValue } from "@sherd/client/protocol";
+import fc from "fast-check";
+import { expect, test } from "vitest";
+import { escaped, latin1, latin1Bytes, plainText, prefixPattern, unescaped, utf8, utf8Bytes } from "./bytes.ts";
+import { complete, redacted, replyText, splitLine, withLastWord } from "./command-line.ts";
+import { applyChange, bytesIn, type Caller, type Command, type ReadPage, scanPages } from "./commands.ts";
+import { combined, extended, fittingPeriodMs, NO_SERIES } from "./series.ts";
+
+const anyBytes = fc.oneof(
+  fc.uint8Array({ maxLength: 40 }),
+  fc.string({ unit: "binary" }).map(utf8Bytes),
+  fc.string({ unit: fc.constantFrom(...'\\xn41"\r\n') }).map(utf8Bytes),
+);
+
+test("any bytes return from their escaped form, their plain form and a printed reply, and none is invisible", () => {
+  fc.assert(
+    fc.property(anyBytes, (bytes) => {
+      expect(unescaped(escaped(bytes))).toEqual(bytes);
+      expect(escaped(bytes).replaceAll(" ", "")).not.toMatch(/[\p{C}\p{Z}]/u);
+      expect(splitLine(replyText(bytes))).toEqual([bytes]);
+      const plain = plainText(bytes);
+      if (plain !== undefined) expect(utf8Bytes(plain)).toEqual(bytes);
+    }),
+    { numRuns: 500 },
+  );
+  expect(escaped(Uint8Array.of(...utf8Bytes("größe\u202e<b>"), 0xff, 0))).toBe("größe\\xe2\\x80\\xae<b>\\xff\\x00");
+  expect(['{"a":\n"\\n"}', "a\r\n", "\ufeffa"].map((text) => plainText(utf8Bytes(text)))).toEqual([
+    '{"a":\n"\\n"}',
+    undefined,
+    undefined,
+  ]);
+  expect(latin1(prefixPattern(utf8Bytes("a*[b]")))).toBe("a\\*\\[b\\]*");
+});
+
+test("a line is split and a reply is printed as in redis-cli, and passwords are not kept", () => {
+  expect(splitLine(` set  "a b\\n" 'it\\'s \\n' {"x":1} "" `).map(utf8)).toEqual([
+    "set",
+    "a b\n",
+    "it's \\n",
+    '{"x":1}',
+    "",
+  ]);
+  for (const line of ['get "a', 'get "a"b']) expect(() => splitLine(line)).toThrow("quotation mark");
+  expect(replyText([1, [null, new RespError("ERR x")], []])).toBe(
+    "1) (integer) 1\n2) 1) (nil)\n   2) (error) ERR x\n3) (empty array)",
+  );
+  expect(["AUTH a b", "hello 3 auth a b", "acl setuser a >b", "get auth b"].map(redacted)).toEqual([
+    "AUTH …",
+    "hello 3 auth …",
+    "acl setuser a …",
+    "get auth b",
+  ]);
+});
+
+test("commands, subcommands and options are completed", () => {
+  const syntaxes = {
+    CONFIG: "CONFIG subcommand",
+    "CONFIG GET": "CONFIG GET name",
+    SET: "SET key value [NX | KEEPTTL]",
+  };
+  const docs = Object.entries(syntaxes).map(([name, syntax]) => ({ name, syntax, summary: "" }));
+  const lines = ["", "co", "config ", "config get g", "set a b ke", "set "];
+  expect(lines.map((line) => complete(line, docs).words)).toEqual([[], ["CONFIG"], ["GET"], [], ["KEEPTTL"], []]);
+  expect([withLastWord("set a b ke", "KEEPTTL"), withLastWord("config ", "GET")]).toEqual([
+    "set a b KEEPTTL ",
+    "config GET ",
+  ]);
+});
+
+function callerOf(reply: (words: string[]) => RespValue): Caller & { readonly sent: string[] } {
+  const sent: string[] = [];
+  const call = async (command: Command): Promise<RespValue> => {
+    const words = command.map((word) => (typeof word === "string" ? word : latin1(word)));
+    sent.push(words[0] as string);
+    return reply(words);
+  };
+  return { sent, call };
+}
+
+test("the pages of a scan have every item once, however the replies are sized", async () => {
+  const sizes = [250, ...Array<number>(30).fill(0), 7, 99];
+  let last = 0;
+  const replies = sizes.map((size) => Array.from({ length: size }, () => latin1Bytes(`${last++}`)));
+  const caller = callerOf(([, cursor]) => [
+    latin1Bytes(`${(Number(cursor) + 1) % sizes.length}`),
+    replies[Number(cursor)]!,
+  ]);
+  const pages: number[][] = [];
+  let read: ReadPage<number> | undefined = scanPages({
+    command: ["SCAN"],
+    filter: [],
+    itemsIn: bytesIn,
+    rowsOf: (items) => items.map((item) => Number(latin1(item))),
+  });
+  while (read !== undefined) {
+    const page: Awaited<ReturnType<ReadPage<number>>> = await read(caller);
+    pages.push([...page.rows]);
+    read = page.next;
+  }
+  expect(pages.map(({ length }) => length)).toEqual([100, 100, 50, 100, 6]);
+  expect(pages.flat()).toEqual([...Array(last).keys()]);
+});
+
+test("a change is not made if its guard fails, and a failure within it is reported", async () => {
+  const change = { guard: { read: ["GET", "a"], reply: utf8Bytes("old") }, writes: [["SET", "a", "new"]] };
+  const run = (value: string, exec: RespValue) => {
+    const caller = callerOf(([name]) => (name === "GET" ? utf8Bytes(value) : name === "EXEC" ? exec : "OK"));
+    return { sent: caller.sent, done: applyChange(caller, utf8Bytes("a"), change) };
+  };
+  const stale = run("other", ["OK"]);
+  await expect(stale.done).rejects.toThrow("Another client");
+  expect(stale.sent).toEqual(["WATCH", "GET"]);
+  await expect(run("old", null).done).rejects.toThrow("Another client");
+  await expect(run("old", [new RespError("OOM")]).done).rejects.toThrow("OOM");
+  await expect(run("old", ["OK"]).done).resolves.toBeUndefined();
+});
+
+test("the samples of a node that is gone stay, and its return fetches what was missed", () => {
+  const batch = (nowMs: number, ...nodes: string[]) => ({
+    nowMs,
+    reports: nodes.map((node) => ({ node, report: [{ atMs: nowMs - 2_000, value: 2 }] })),
+  });
+  const gone = extended(extended(NO_SERIES, batch(102_000, "a", "b")), batch(502_000, "a"));
+  expect([100_000, 110_000, 500_000].map((atMs) => combined(gone, atMs, ({ value }) => value, "sum"))).toEqual([
+    4,
+    null,
+    2,
+  ]);
+  expect([fittingPeriodMs(gone), gone.afterMs]).toEqual([900_000, 470_000]);
+  expect(extended(gone, batch(512_000, "a", "b")).afterMs).toBe(0);
+});

@@ -1,0 +1,140 @@
+import { useState } from "preact/hooks";
+import type { ClusterView, MemberAction, NodeSummary } from "../../model/api.ts";
+import { count, duration, range, SLOT_COUNT, size, UNKNOWN } from "../../model/format.ts";
+import { actionsOn } from "../../model/plans.ts";
+import { useSignedIn } from "../common/hooks.ts";
+import { Badge, Card, Table } from "../common/parts.tsx";
+import { CancelDialog, LABELS, MemberDialog, MoveDialog } from "./actions.tsx";
+import { Shards } from "./shards.tsx";
+
+interface Props {
+  readonly cluster: ClusterView;
+}
+
+export const Cluster = ({ cluster }: Props) => (
+  <>
+    <Nodes cluster={cluster} />
+    <Slots cluster={cluster} />
+    <Shards cluster={cluster} />
+  </>
+);
+
+const TONES = { ready: "good", "not ready": "warning", unreachable: "critical" } as const;
+const COLUMNS = ["Node", "State", "Address", ">Leads", ">Replicas", ">Clients", ">Free disk", ">Uptime", ">Actions"];
+
+function Nodes({ cluster }: Props) {
+  const mayAct = useSignedIn().session.refusals.commands === undefined;
+  const [asked, setAsked] = useState<{ readonly action: MemberAction; readonly member: NodeSummary }>();
+  return (
+    <Card title="Nodes">
+      <Table label="Nodes" columns={mayAct ? COLUMNS : COLUMNS.slice(0, -1)}>
+        {cluster.nodes.map((member) => {
+          const { id, name, state, leaving, addresses } = member;
+          const details = cluster.details[id];
+          return (
+            <tr key={id}>
+              <th scope="row" title={details && `sherd ${details.version}`}>
+                {name}
+              </th>
+              <td title={member.problems.map(({ text }) => text).join("\n")}>
+                <Badge tone={TONES[state]}>{state}</Badge> {leaving && <Badge tone="notice">{leaving}</Badge>}
+              </td>
+              <td class="mono">{`${addresses.host}:${addresses.respPort}`}</td>
+              <td class="number">{count(member.leads)}</td>
+              <td class="number">{count(member.replicas)}</td>
+              <td class="number">{count(details?.clients)}</td>
+              <td class="number">{size(details?.diskFreeBytes)}</td>
+              <td class="number">{duration(details?.uptimeMs)}</td>
+              {mayAct && (
+                <td class="actions">
+                  {actionsOn(member).map((action) => (
+                    <button
+                      type="button"
+                      class="quiet"
+                      aria-label={`${LABELS[action]} ${name}`}
+                      onClick={() => setAsked({ action, member })}
+                    >
+                      {LABELS[action]}
+                    </button>
+                  ))}
+                </td>
+              )}
+            </tr>
+          );
+        })}
+      </Table>
+      {asked && <MemberDialog {...asked} cluster={cluster} onClose={() => setAsked(undefined)} />}
+    </Card>
+  );
+}
+
+const percent = (slots: number): string => `${(100 * slots) / SLOT_COUNT}%`;
+/** The number of colors that tell neighbouring shards apart. */
+const SHADES = 4;
+/** More ranges than this would be narrower than a pixel. */
+const RANGES_DRAWN_MAX = 2_048;
+
+function Slots({ cluster }: Props) {
+  const mayAct = useSignedIn().session.refusals.commands === undefined;
+  const [asked, setAsked] = useState<"reshard" | "rebalance" | "cancel">();
+  const close = (): void => setAsked(undefined);
+  const { reshard } = cluster;
+  const ranges = cluster.groups.flatMap(({ group, slots, leader }) => slots.map((one) => ({ ...one, group, leader })));
+  const drawn = ranges.length <= RANGES_DRAWN_MAX ? ranges : [];
+  const button = (action: NonNullable<typeof asked>, label: string) => (
+    <button type="button" onClick={() => setAsked(action)}>
+      {label}
+    </button>
+  );
+  const tools = mayAct && [
+    reshard ? button("cancel", "Stop moving") : button("rebalance", "Rebalance"),
+    button("reshard", "Reshard"),
+  ];
+  return (
+    <Card title="Slots" note={`${count(SLOT_COUNT)} slots, by shard`} tools={tools}>
+      <div class="slots" aria-hidden="true" hidden={drawn.length === 0}>
+        {drawn.map(({ from, to, group, leader }) => (
+          <span
+            key={from}
+            class={leader === undefined ? "leaderless" : `shade-${group % SHADES}`}
+            style={{ left: percent(from), width: percent(to - from + 1) }}
+            title={`Shard ${group}: slots ${range({ from, to })}`}
+          >
+            {to - from >= SLOT_COUNT / 24 && group}
+          </span>
+        ))}
+        {reshard?.transfer && (
+          <span
+            class="moving"
+            style={{
+              left: percent(reshard.transfer.from),
+              width: percent(reshard.transfer.to - reshard.transfer.from + 1),
+            }}
+          />
+        )}
+      </div>
+      {reshard && <Progress reshard={reshard} />}
+      {asked === "cancel" && <CancelDialog onClose={close} />}
+      {asked !== undefined && asked !== "cancel" && <MoveDialog kind={asked} cluster={cluster} onClose={close} />}
+    </Card>
+  );
+}
+
+function Progress({ reshard }: { readonly reshard: NonNullable<ClusterView["reshard"]> }) {
+  const { slots, slotsLeft, bytesLeft, bytesPerSecond, transfer } = reshard;
+  return (
+    <div class="progress">
+      <progress max={slots} value={slots - slotsLeft} aria-label="Slots that have moved" />
+      <p>
+        {count(slots - slotsLeft)} of {count(slots)} slots have moved.{" "}
+        <span class="muted">
+          {transfer?.source !== undefined &&
+            `Copying ${range(transfer)} from shard ${transfer.source} to shard ${transfer.destination}. `}
+          Left to copy: {bytesLeft === undefined ? UNKNOWN : `about ${size(bytesLeft)}`}, at up to{" "}
+          {size(bytesPerSecond)}
+          /s.
+        </span>
+      </p>
+    </div>
+  );
+}

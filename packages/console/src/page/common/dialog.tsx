@@ -1,0 +1,50 @@
+import type { ComponentChildren } from "preact";
+import { useId, useLayoutEffect, useRef, useState } from "preact/hooks";
+import { Failure } from "./parts.tsx";
+
+export interface DialogProps {
+  readonly title: string;
+  /** The label of the button that confirms. */
+  readonly action: string;
+  readonly isDangerous?: boolean;
+  /** Undefined while the action is not possible. If it rejects, the dialog stays open and shows the error. */
+  readonly onConfirm: (() => Promise<void>) | undefined;
+  onClose(): void;
+  readonly children: ComponentChildren;
+}
+
+/** A modal dialog that asks before it acts. The browser keeps the focus inside, and closes it on Escape. */
+export function Dialog({ title, action, isDangerous = false, onConfirm, onClose, children }: DialogProps) {
+  const dialog = useRef<HTMLDialogElement>(null);
+  const titleId = useId();
+  const [isBusy, setBusy] = useState(false);
+  const [error, setError] = useState<Error>();
+  useLayoutEffect(() => dialog.current?.showModal(), []);
+  const close = (): void => dialog.current?.close();
+  const submit = (event: Event): void => {
+    event.preventDefault();
+    if (onConfirm === undefined || isBusy) return;
+    setBusy(true);
+    onConfirm().then(close, (failure: Error) => {
+      setError(failure);
+      setBusy(false);
+    });
+  };
+  return (
+    <dialog ref={dialog} aria-labelledby={titleId} onClose={onClose}>
+      <form onSubmit={submit}>
+        <h2 id={titleId}>{title}</h2>
+        {children}
+        <Failure error={error} />
+        <footer>
+          <button type="button" onClick={close}>
+            Cancel
+          </button>
+          <button type="submit" class={isDangerous ? "danger" : "primary"} aria-disabled={!onConfirm || isBusy}>
+            {action}
+          </button>
+        </footer>
+      </form>
+    </dialog>
+  );
+}

@@ -1,0 +1,137 @@
+import { encodeCommand, RespError, RespReplyParser, type RespValue } from "@sherd/client/protocol";
+import { latin1, utf8Bytes } from "../../model/bytes.ts";
+import type { Caller, Command } from "../../model/commands.ts";
+
+/** A node waits 2 s for the others, so a reply that takes this long means that the node itself does not answer. */
+const REQUEST_MS_MAX = 6_000;
+/** The node accepts no larger WebSocket message. */
+const MESSAGE_BYTES_MAX = 256 * 1024;
+/** A larger reply would stall the page. */
+const REPLY_MIB_MAX = 64;
+
+/** A request that failed. `status` is 0 if there was no response. */
+export class RequestError extends Error {
+  readonly status: number;
+
+  constructor(status: number, message: string) {
+    super(message);
+    this.status = status;
+  }
+}
+
+/** The node that serves the page. The password exists only in this object, and is sent with every request. */
+export class NodeAccess {
+  readonly #credentials: string | undefined;
+
+  /** Without a user, requests are made as the default user. */
+  constructor(user?: string, password = "") {
+    this.#credentials = user === undefined ? undefined : btoa(latin1(utf8Bytes(`${user}:${password}`)));
+  }
+
+  get isSignedIn(): boolean {
+    return this.#credentials !== undefined;
+  }
+
+  /** Rejects with a `RequestError`. */
+  async get<Reply>(route: string): Promise<Reply> {
+    const headers = this.#credentials === undefined ? {} : { "sherd-authorization": `Basic ${this.#credentials}` };
+    const silent = (): never => {
+      throw new RequestError(0, "The node does not answer.");
+    };
+    const signal = AbortSignal.timeout(REQUEST_MS_MAX);
+    const response = await fetch(`console/api/${route}`, { headers, signal }).catch(silent);
+    const text = await response.text().catch(silent);
+    if (!response.ok) throw new RequestError(response.status, text.trim());
+    return JSON.parse(text) as Reply;
+  }
+
+  /** Opens a RESP connection. The caller must close it. */
+  async connect(database = 0): Promise<Connection> {
+    const url = new URL("console/api/resp", location.href);
+    url.protocol = url.protocol === "https:" ? "wss:" : "ws:";
+    const encoded = this.#credentials?.replaceAll("+", "-").replaceAll("/", "_").replaceAll("=", "");
+    const socket = new WebSocket(url, encoded === undefined ? ["resp"] : ["resp", `basic.${encoded}`]);
+    const isOpen = await new Promise<boolean>((resolve) => {
+      socket.onopen = () => resolve(true);
+      socket.onclose = () => resolve(false);
+    });
+    if (!isOpen) {
+      // A browser does not tell a page why a WebSocket was refused, so the node is asked for the reason.
+      await this.get("commands");
+      throw new Error("The node accepts no WebSocket. It has too many, or a proxy does not forward them.");
+    }
+    const connection = new Connection(socket);
+    try {
+      if (database !== 0) await connection.call(["SELECT", `${database}`]);
+    } catch (error) {
+      connection.close();
+      throw error;
+    }
+    return connection;
+  }
+
+  /** Runs `use` on a connection of its own. */
+  async withConnection<Result>(database: number, use: (caller: Caller) => Promise<Result>): Promise<Result> {
+    const connection = await this.connect(database);
+    try {
+      return await use(connection);
+    } finally {
+      connection.close();
+    }
+  }
+}
+
+/** A RESP connection over a WebSocket. Nothing is ever sent again. */
+export class Connection implements Caller {
+  /** Receives what is not the reply to a command, such as a published message. */
+  onUnsolicited: ((reply: RespValue) => void) | undefined;
+  onClose: (() => void) | undefined;
+  isClosed = false;
+  readonly #socket: WebSocket;
+  readonly #parser = new RespReplyParser();
+  readonly #waiting: { resolve(reply: RespValue): void; reject(error: Error): void }[] = [];
+  #replyBytes = 0;
+
+  constructor(socket: WebSocket) {
+    this.#socket = socket;
+    socket.binaryType = "arraybuffer";
+    socket.onmessage = ({ data }: MessageEvent<ArrayBuffer>) => this.#receive(new Uint8Array(data));
+    socket.onclose = () => this.close("The connection to the node was lost. A write may or may not have taken effect.");
+  }
+
+  /** Resolves with any reply, also with an error. */
+  send(command: Command): Promise<RespValue> {
+    if (this.isClosed) return Promise.reject(new Error("The connection to the node is closed."));
+    const bytes = encodeCommand(command);
+    for (let at = 0; at < bytes.length; at += MESSAGE_BYTES_MAX) {
+      this.#socket.send(bytes.subarray(at, at + MESSAGE_BYTES_MAX));
+    }
+    return new Promise((resolve, reject) => this.#waiting.push({ resolve, reject }));
+  }
+
+  async call(command: Command): Promise<RespValue> {
+    const reply = await this.send(command);
+    if (reply instanceof RespError) throw new Error(reply.message.replace(/^ERR /, ""));
+    return reply;
+  }
+
+  close(reason = "The connection was closed."): void {
+    if (this.isClosed) return;
+    this.isClosed = true;
+    this.#socket.close();
+    for (const { reject } of this.#waiting.splice(0)) reject(new Error(reason));
+    this.onClose?.();
+  }
+
+  #receive(bytes: Uint8Array): void {
+    this.#replyBytes += bytes.length;
+    if (this.#replyBytes > REPLY_MIB_MAX * 1024 * 1024) {
+      this.close(`The reply is larger than ${REPLY_MIB_MAX} MiB, which is too much for the console. Use a client.`);
+      return;
+    }
+    for (const reply of this.#parser.push(bytes)) {
+      this.#replyBytes = 0;
+      (this.#waiting.shift()?.resolve ?? this.onUnsolicited)?.(reply);
+    }
+  }
+}

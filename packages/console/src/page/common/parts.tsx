@@ -1,0 +1,99 @@
+import type { ComponentChildren } from "preact";
+import { PERIODS_MS } from "../../model/series.ts";
+
+export type Tone = "good" | "notice" | "warning" | "critical";
+
+interface CardProps {
+  readonly title: string;
+  readonly note?: ComponentChildren;
+  readonly tools?: ComponentChildren;
+  readonly children: ComponentChildren;
+}
+
+export const Card = ({ title, note, tools, children }: CardProps) => (
+  <section class="card" aria-label={title}>
+    <header>
+      <h2>{title}</h2>
+      {note && <span class="muted">{note}</span>}
+      {tools && <div class="tools">{tools}</div>}
+    </header>
+    {children}
+  </section>
+);
+
+export const Badge = ({ tone, children }: { readonly tone: Tone; readonly children: ComponentChildren }) => (
+  <span class={`badge ${tone}`}>{children}</span>
+);
+
+export const Empty = ({ children }: { readonly children: ComponentChildren }) => <p class="empty">{children}</p>;
+
+export const Failure = ({ error }: { readonly error: Error | undefined }) =>
+  error === undefined ? null : (
+    <p class="failure" role="alert">
+      <Prose text={error.message} />
+    </p>
+  );
+
+/** Shows a message of sherd, in which commands are enclosed in backticks. */
+export const Prose = ({ text }: { readonly text: string }) => (
+  <>{text.split("`").map((part, at) => (at % 2 === 0 ? part : <code>{part}</code>))}</>
+);
+
+interface TableProps {
+  readonly label: string;
+  /** A heading that begins with `>` belongs to a column of numbers. */
+  readonly columns: readonly string[];
+  readonly children: ComponentChildren;
+}
+
+/** A table that scrolls within its card, also with the keyboard. */
+export const Table = ({ label, columns, children }: TableProps) => (
+  <div class="scroll" tabIndex={0} role="group" aria-label={label}>
+    <table>
+      <thead>
+        <tr>
+          {columns.map((column) => (
+            <th scope="col" class={column.startsWith(">") ? "number" : undefined}>
+              {column.replace(/^>/, "")}
+            </th>
+          ))}
+        </tr>
+      </thead>
+      <tbody>{children}</tbody>
+    </table>
+  </div>
+);
+
+export const Periods = ({ value, onChange }: { readonly value: number; onChange(periodMs: number): void }) => (
+  <div class="segments" role="group" aria-label="Period">
+    {PERIODS_MS.map((periodMs) => (
+      <button type="button" aria-pressed={periodMs === value} onClick={() => onChange(periodMs)}>
+        {periodMs < 3_600_000 ? `${periodMs / 60_000} min` : "1 hour"}
+      </button>
+    ))}
+  </div>
+);
+
+interface PagerProps {
+  readonly label: string;
+  readonly onPrevious: (() => void) | undefined;
+  readonly onNext: (() => void) | undefined;
+}
+
+export const Pager = ({ label, onPrevious, onNext }: PagerProps) => (
+  <div class="pager">
+    <span class="muted" role="status">
+      {label}
+    </span>
+    {(onPrevious ?? onNext) && (
+      <div class="tools">
+        <button type="button" aria-disabled={onPrevious === undefined} onClick={onPrevious}>
+          Previous
+        </button>
+        <button type="button" aria-disabled={onNext === undefined} onClick={onNext}>
+          Next
+        </button>
+      </div>
+    )}
+  </div>
+);

@@ -1,0 +1,144 @@
+import { useEffect, useMemo, useState } from "preact/hooks";
+import type { ClusterView } from "../../model/api.ts";
+import { escaped, preview, unescaped } from "../../model/bytes.ts";
+import { count, counted, SLOT_COUNT } from "../../model/format.ts";
+import { type KeyRow, keyPages, newKeyForm, TYPES } from "../../model/keys.ts";
+import { linkToKey, useSignedIn } from "../common/hooks.ts";
+import { Card, Empty, Failure, Pager } from "../common/parts.tsx";
+import { Database, type Pages, usePages } from "./database.ts";
+import { FormDialog } from "./form-dialog.tsx";
+import { KeyView } from "./key.tsx";
+import { Search } from "./search.tsx";
+
+const DATABASES = Array.from({ length: 16 }, (_, number) => number);
+
+interface Props {
+  readonly cluster: ClusterView | undefined;
+  readonly parameters: URLSearchParams;
+}
+
+export function Data({ cluster, parameters }: Props) {
+  const { node } = useSignedIn();
+  const number = DATABASES.find((one) => `${one}` === parameters.get("db")) ?? 0;
+  const name = parameters.get("key");
+  const database = useMemo(() => new Database(node, number), [number]);
+  useEffect(() => () => database.close(), [database]);
+  const [version, setVersion] = useState(0);
+  const refresh = (): void => setVersion((old) => old + 1);
+  return (
+    <div class={name === null ? "browser" : "browser has-key"}>
+      <Keys {...{ database, cluster, version, refresh }} selected={name} />
+      {name === null ? (
+        <div class="card placeholder">
+          <Empty>Choose a key to see its value.</Empty>
+        </div>
+      ) : (
+        <KeyView key={`${number} ${name}`} {...{ database, name, version, refresh }} />
+      )}
+    </div>
+  );
+}
+
+interface KeysProps extends Pick<Props, "cluster"> {
+  readonly database: Database;
+  readonly selected: string | null;
+  readonly version: number;
+  refresh(): void;
+}
+
+/** A cursor of SCAN tells the slot that the scan has reached. */
+function describePage({ value, isLoading, number }: Pages<KeyRow>): string {
+  if (isLoading || value === undefined) return isLoading ? "Searching …" : "";
+  const keys = counted(value.rows.length, "key");
+  if (value.cursor === undefined) return number === 1 && value.next === undefined ? keys : `Page ${number}`;
+  return `Page ${number}, ${Math.floor((100 * (Number(value.cursor) % SLOT_COUNT)) / SLOT_COUNT)}% searched`;
+}
+
+function Keys({ database, cluster, selected, version, refresh }: KeysProps) {
+  const [prefix, setPrefix] = useState("");
+  const [type, setType] = useState("");
+  const [isCreating, setCreating] = useState(false);
+  const first = useMemo(() => keyPages(unescaped(prefix), type), [database, prefix, type]);
+  const pages = usePages(database, first, version);
+  const rows = pages.value?.rows ?? [];
+  const tools = [
+    <button type="button" class="quiet" aria-label="Refresh the keys" onClick={refresh}>
+      Refresh
+    </button>,
+    <button type="button" onClick={() => setCreating(true)}>
+      New key
+    </button>,
+  ];
+  return (
+    <Card title="Keys" tools={tools}>
+      <div class="filters">
+        <Search label="Key prefix" onSearch={setPrefix} />
+        <select
+          aria-label="Database"
+          value={database.number}
+          onChange={({ currentTarget }) => location.assign(linkToKey(Number(currentTarget.value)))}
+        >
+          {DATABASES.map((number) => (
+            <option value={number}>{`DB ${number}${cluster ? ` (${count(cluster.databases[number])})` : ""}`}</option>
+          ))}
+        </select>
+        <select aria-label="Type of keys" value={type} onChange={({ currentTarget }) => setType(currentTarget.value)}>
+          <option value="">All types</option>
+          {TYPES.map((one) => (
+            <option>{one}</option>
+          ))}
+        </select>
+      </div>
+      <Failure error={pages.error} />
+      {pages.value && rows.length === 0 && (
+        <Empty>{pages.value.next ? "No key was found so far. Next continues the search." : "No key was found."}</Empty>
+      )}
+      <ul class="keys" aria-busy={pages.isLoading} onKeyDown={moveFocus}>
+        {rows.map((row, at) => {
+          const name = escaped(row.key);
+          return (
+            <li key={name}>
+              <a href={linkToKey(database.number, name)} aria-current={name === selected} tabIndex={at === 0 ? 0 : -1}>
+                <span class="mono">{name === "" ? "(empty name)" : preview(row.key)}</span>
+                <span class="muted">{row.type}</span>
+              </a>
+            </li>
+          );
+        })}
+      </ul>
+      <Pager label={describePage(pages)} onPrevious={pages.onPrevious} onNext={pages.onNext} />
+      {isCreating && <NewKeyDialog {...{ database, refresh }} onClose={() => setCreating(false)} />}
+    </Card>
+  );
+}
+
+/** The list is one stop of the Tab key, and the arrow keys move within it. */
+function moveFocus(event: KeyboardEvent): void {
+  if (event.key !== "ArrowDown" && event.key !== "ArrowUp") return;
+  event.preventDefault();
+  const item = (event.target as HTMLElement).closest("li");
+  (event.key === "ArrowDown" ? item?.nextElementSibling : item?.previousElementSibling)?.querySelector("a")?.focus();
+}
+
+function NewKeyDialog({ database, refresh, onClose }: Pick<KeysProps, "database" | "refresh"> & { onClose(): void }) {
+  const [type, setType] = useState("string");
+  const form = newKeyForm(type);
+  const save = async (values: readonly Uint8Array[]): Promise<void> => {
+    const key = values[0] as Uint8Array;
+    await database.change(key, form.change(values));
+    location.assign(linkToKey(database.number, escaped(key)));
+    refresh();
+  };
+  return (
+    <FormDialog title="New key" fields={form.fields} onSave={save} onClose={onClose}>
+      <label>
+        Type
+        <select aria-label="Type" value={type} onChange={({ currentTarget }) => setType(currentTarget.value)}>
+          {TYPES.map((one) => (
+            <option>{one}</option>
+          ))}
+        </select>
+      </label>
+    </FormDialog>
+  );
+}

@@ -1,0 +1,74 @@
+import type { RespValue } from "@sherd/client/protocol";
+import { useState } from "preact/hooks";
+import { applyChange, type Caller, type Change, type Command, type Page, type ReadPage } from "../../model/commands.ts";
+import { type Loaded, useLoad } from "../common/hooks.ts";
+import type { Connection, NodeAccess } from "../common/node.ts";
+
+/** One database. Reads share a connection, which is opened again after a failure. Each change has its own. */
+export class Database implements Caller {
+  readonly number: number;
+  readonly #node: NodeAccess;
+  #connection: Promise<Connection> | undefined;
+  #isClosed = false;
+
+  constructor(node: NodeAccess, number: number) {
+    this.#node = node;
+    this.number = number;
+  }
+
+  async call(command: Command): Promise<RespValue> {
+    if (this.#isClosed) throw new Error("The view was closed.");
+    this.#connection ??= this.#open();
+    return (await this.#connection).call(command);
+  }
+
+  change(key: Uint8Array, change: Change): Promise<void> {
+    return this.#node.withConnection(this.number, (caller) => applyChange(caller, key, change));
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    // The read that opened the connection has received any failure to do so.
+    void this.#connection?.then(
+      (connection) => connection.close(),
+      () => {},
+    );
+  }
+
+  async #open(): Promise<Connection> {
+    const forget = (): void => {
+      this.#connection = undefined;
+    };
+    try {
+      const connection = await this.#node.connect(this.number);
+      connection.onClose = forget;
+      return connection;
+    } catch (error) {
+      forget();
+      throw error;
+    }
+  }
+}
+
+export interface Pages<Row> extends Loaded<Page<Row>> {
+  readonly isLoading: boolean;
+  /** The first page is 1. */
+  readonly number: number;
+  readonly onPrevious: (() => void) | undefined;
+  readonly onNext: (() => void) | undefined;
+}
+
+/** Shows one page at a time. A new `first` returns to the first page, and a new `version` reads the page again. */
+export function usePages<Row>(database: Database, first: ReadPage<Row>, version: number): Pages<Row> {
+  const [visited, setVisited] = useState([first]);
+  const trail = visited[0] === first ? visited : [first];
+  const read = trail.at(-1) as ReadPage<Row>;
+  const loaded = useLoad(() => read(database), [read, version]);
+  const next = loaded.isLoading ? undefined : loaded.value?.next;
+  return {
+    ...loaded,
+    number: trail.length,
+    onPrevious: trail.length > 1 ? () => setVisited(trail.slice(0, -1)) : undefined,
+    onNext: next && (() => setVisited([...trail, next])),
+  };
+}

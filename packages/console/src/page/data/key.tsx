@@ -1,0 +1,100 @@
+import { keySlot } from "@sherd/client/protocol";
+import { useMemo, useState } from "preact/hooks";
+import { preview, unescaped } from "../../model/bytes.ts";
+import { COLLECTIONS } from "../../model/collections.ts";
+import type { Change } from "../../model/commands.ts";
+import { counted, duration, size } from "../../model/format.ts";
+import type { Form } from "../../model/forms.ts";
+import { describeKey, ttlForm } from "../../model/keys.ts";
+import { Dialog } from "../common/dialog.tsx";
+import { linkToKey, useLoad } from "../common/hooks.ts";
+import { Empty, Failure } from "../common/parts.tsx";
+import type { Database } from "./database.ts";
+import { FormDialog } from "./form-dialog.tsx";
+import { CollectionValue, type Editor, StringValue } from "./values.tsx";
+
+interface Props {
+  readonly database: Database;
+  /** The key in escaped form. */
+  readonly name: string;
+  readonly version: number;
+  refresh(): void;
+}
+
+type Asked = { readonly title: string } & (
+  | { readonly form: Form }
+  | { readonly change: Change; readonly what: string }
+);
+
+export function KeyView({ database, name, version, refresh }: Props) {
+  const key = useMemo(() => unescaped(name), [name]);
+  const { value: facts, error } = useLoad(() => describeKey(database, key), [version]);
+  const [asked, setAsked] = useState<Asked>();
+  const editor: Editor = {
+    edit: (title, form) => setAsked({ title, form }),
+    remove: (title, what, change) => setAsked({ title, what, change }),
+  };
+  const apply = (change: Change): Promise<void> => database.change(key, change).then(refresh);
+  const close = (): void => setAsked(undefined);
+  const collection = COLLECTIONS.get(facts?.type ?? "");
+  const exists = facts !== undefined && facts.type !== "none";
+  const common = { database, keyBytes: key, version, editor };
+  const remove = (): void => editor.remove("Delete this key?", preview(key), { writes: [["UNLINK", key]] });
+  return (
+    <section class="card value" aria-label="Value">
+      <a class="back" href={linkToKey(database.number)}>
+        All keys
+      </a>
+      <header>
+        <h2 class="mono">{name === "" ? "(empty name)" : preview(key, 1_024)}</h2>
+        <div class="tools">
+          <button type="button" class="quiet" onClick={refresh}>
+            Refresh
+          </button>
+          {exists && [
+            <button type="button" onClick={() => editor.edit("Set the TTL", ttlForm(key, facts))}>
+              Set TTL
+            </button>,
+            <button type="button" onClick={remove}>
+              Delete key
+            </button>,
+          ]}
+        </div>
+      </header>
+      <Failure error={error} />
+      {facts?.type === "none" && <Empty>This key does not exist.</Empty>}
+      {exists && (
+        <p class="facts muted">
+          <span>{facts.type}</span>
+          <span>{collection ? counted(facts.length, ...collection.element) : size(facts.length)}</span>
+          <span>{facts.ttlMs === undefined ? "no TTL" : `expires in ${duration(facts.ttlMs)}`}</span>
+          <span>slot {keySlot(key)}</span>
+        </p>
+      )}
+      {facts?.type === "string" && <StringValue {...common} length={facts.length} />}
+      {collection && <CollectionValue key={facts?.type} {...common} collection={collection} />}
+      {asked && <ChangeDialog asked={asked} apply={apply} onClose={close} />}
+    </section>
+  );
+}
+
+function ChangeDialog({
+  asked,
+  apply,
+  onClose,
+}: {
+  asked: Asked;
+  apply(change: Change): Promise<void>;
+  onClose(): void;
+}) {
+  if ("form" in asked) {
+    const { title, form } = asked;
+    return <FormDialog {...{ title, onClose }} fields={form.fields} onSave={(values) => apply(form.change(values))} />;
+  }
+  return (
+    <Dialog title={asked.title} action="Delete" isDangerous onConfirm={() => apply(asked.change)} onClose={onClose}>
+      <pre>{asked.what}</pre>
+      <p>This cannot be undone.</p>
+    </Dialog>
+  );
+}

@@ -1,0 +1,113 @@
+import { useMemo, useState } from "preact/hooks";
+import type { ClusterView, Sample } from "../../model/api.ts";
+import { count, counted, duration, latency, rate, size, sum } from "../../model/format.ts";
+import { combined, fittingPeriodMs, type Series, timesOf } from "../../model/series.ts";
+import { useSeries } from "../common/hooks.ts";
+import { Failure, Periods, Prose, type Tone } from "../common/parts.tsx";
+import { Chart, type Line } from "./chart.tsx";
+
+export function healthOf({ findings }: ClusterView): { tone: Tone; word: string; sentence: string } {
+  const worst = findings[0]?.severity;
+  if (worst === "critical") return { tone: worst, word: "Critical", sentence: "The cluster needs attention now" };
+  if (worst === "warning") return { tone: worst, word: "Degraded", sentence: "The cluster is degraded" };
+  return { tone: "good", word: "Healthy", sentence: "The cluster is healthy" };
+}
+
+export function Overview({ cluster }: { readonly cluster: ClusterView }) {
+  const { tone, sentence } = healthOf(cluster);
+  const { findings, reshard } = cluster;
+  const history = useSeries("history");
+  return (
+    <>
+      <section class={`card health ${tone}`} aria-label="Health">
+        <h2>{sentence}</h2>
+        {tone === "good" && <p class="muted">All nodes are ready, and every shard has a leader.</p>}
+        <ul>
+          {findings.map((finding) => (
+            <li class={finding.severity}>
+              <Prose text={finding.text} />
+              <p class="muted">
+                <Prose text={finding.advice ?? ""} />
+              </p>
+            </li>
+          ))}
+          {reshard && (
+            <li class="notice">
+              Slots are being moved, and {count(reshard.slotsLeft)} are left. <a href="#/cluster">Show the progress</a>
+            </li>
+          )}
+        </ul>
+      </section>
+      <Tiles cluster={cluster} />
+      {history.value === undefined ? <Failure error={history.error} /> : <Charts series={history.value} />}
+    </>
+  );
+}
+
+function Tiles({ cluster }: { readonly cluster: ClusterView }) {
+  const { nodes, groups, databases, details, lastBackupAtMs, nowMs } = cluster;
+  const shards = groups.filter(({ slots }) => slots.length > 0);
+  const isMeasured = shards.every(({ bytes }) => bytes !== undefined);
+  const tiles = [
+    ["Nodes", `${nodes.filter(({ state }) => state === "ready").length} of ${nodes.length}`, "ready"],
+    ["Shards", `${shards.filter(({ leader }) => leader !== undefined).length} of ${shards.length}`, "with a leader"],
+    ["Keys", count(sum(databases)), `in ${counted(databases.filter((keys) => keys > 0).length || 1, "database")}`],
+    ["Data", size(isMeasured ? sum(shards.map(({ bytes }) => bytes)) : undefined), "in one copy"],
+    ["Clients", count(sum(Object.values(details).map(({ clients }) => clients))), "connected"],
+    lastBackupAtMs === undefined
+      ? ["Last backup", "None", "see `sherd backup`"]
+      : ["Last backup", `${duration(nowMs - lastBackupAtMs)} ago`, new Date(lastBackupAtMs).toLocaleString()],
+  ] as const;
+  return (
+    <dl class="tiles">
+      {tiles.map(([label, value, note]) => (
+        <div class="card">
+          <dt>{label}</dt>
+          <dd class="figure">{value}</dd>
+          <dd class="muted">
+            <Prose text={note} />
+          </dd>
+        </div>
+      ))}
+    </dl>
+  );
+}
+
+function linesOf(series: Series<Sample>, periodMs: number) {
+  const times = timesOf(series, periodMs);
+  const line = (label: string, color: string, field: keyof Sample, how: "sum" | "max" | "min"): Line => ({
+    label,
+    color,
+    values: times.map((atMs) => combined(series, atMs, (sample) => sample[field], how)),
+  });
+  return {
+    times,
+    requests: [line("All", "accent", "requestsPerSecond", "sum"), line("Errors", "critical", "errorsPerSecond", "sum")],
+    latencies: [line("99th percentile", "accent", "p99Us", "max"), line("Median", "second", "medianUs", "max")],
+    writes: [line("All nodes", "accent", "writtenBytesPerSecond", "sum")],
+    free: [line("Fullest disk", "accent", "diskFreeBytes", "min")],
+  };
+}
+
+function Charts({ series }: { readonly series: Series<Sample> }) {
+  const [chosenMs, setChosenMs] = useState<number>();
+  const periodMs = chosenMs ?? fittingPeriodMs(series);
+  const { times, requests, latencies, writes, free } = useMemo(() => linesOf(series, periodMs), [series, periodMs]);
+  return (
+    <>
+      <div class="heading">
+        <h2>History</h2>
+        {series.byNode.size === 0 && <span class="muted">The first sample is taken within 10 seconds.</span>}
+        <div class="tools">
+          <Periods value={periodMs} onChange={setChosenMs} />
+        </div>
+      </div>
+      <div class="columns">
+        <Chart title="Requests" note="per second" times={times} lines={requests} format={rate} />
+        <Chart title="Latency" note="on the slowest node" times={times} lines={latencies} format={latency} />
+        <Chart title="Disk writes" note="per second" times={times} lines={writes} format={size} isBinary />
+        <Chart title="Free disk space" note="" times={times} lines={free} format={size} isBinary />
+      </div>
+    </>
+  );
+}

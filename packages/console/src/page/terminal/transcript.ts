@@ -1,0 +1,93 @@
+import { RespError, type RespValue } from "@sherd/client/protocol";
+import { redacted, replyText, splitLine } from "../../model/command-line.ts";
+import type { Connection, NodeAccess } from "../common/node.ts";
+
+/** Older lines of the transcript and of the history are dropped. */
+const ENTRIES_MAX = 500;
+/** MONITOR and subscriptions can deliver lines faster than the page can show them. */
+const RENDER_MS = 30;
+
+export interface Entry {
+  readonly id: number;
+  readonly kind: "command" | "reply" | "error" | "note";
+  readonly text: string;
+}
+
+/** The command line's own connection, and what was sent and received on it. */
+export class Transcript {
+  readonly entries: Entry[] = [];
+  /** The lines that were entered, oldest first. */
+  readonly history: string[] = [];
+  /** The number of commands without a reply. */
+  waiting = 0;
+  readonly #node: NodeAccess;
+  readonly #onChange: () => void;
+  #connection: Promise<Connection> | undefined;
+  #isRenderScheduled = false;
+  #lastId = 0;
+
+  constructor(node: NodeAccess, onChange: () => void) {
+    this.#node = node;
+    this.#onChange = onChange;
+  }
+
+  async run(line: string): Promise<void> {
+    const shown = redacted(line);
+    if (shown === line && this.history.at(-1) !== line && this.history.push(line) > ENTRIES_MAX) this.history.shift();
+    this.#add("command", shown);
+    this.waiting += 1;
+    try {
+      const command = splitLine(line);
+      this.#connection ??= this.#open();
+      this.#addReply(await (await this.#connection).send(command), line);
+    } catch (error) {
+      this.#add("error", (error as Error).message);
+    } finally {
+      this.waiting -= 1;
+    }
+  }
+
+  /** Closes the connection, which ends a blocking command, a subscription or a transaction. */
+  disconnect(): void {
+    // The command that opened the connection has shown any failure to do so.
+    void this.#connection?.then(
+      (connection) => connection.close(),
+      () => {},
+    );
+  }
+
+  clear(): void {
+    this.entries.length = 0;
+    this.#onChange();
+  }
+
+  async #open(): Promise<Connection> {
+    try {
+      const connection = await this.#node.connect();
+      connection.onUnsolicited = (reply) => this.#addReply(reply);
+      connection.onClose = () => {
+        this.#connection = undefined;
+        this.#add("note", "Disconnected. The next command opens a new connection, in database 0 and outside MULTI.");
+      };
+      return connection;
+    } catch (error) {
+      this.#connection = undefined;
+      throw error;
+    }
+  }
+
+  #addReply(reply: RespValue, line?: string): void {
+    this.#add(reply instanceof RespError ? "error" : "reply", replyText(reply, line));
+  }
+
+  #add(kind: Entry["kind"], text: string): void {
+    this.#lastId += 1;
+    if (this.entries.push({ id: this.#lastId, kind, text }) > ENTRIES_MAX) this.entries.shift();
+    if (this.#isRenderScheduled) return;
+    this.#isRenderScheduled = true;
+    setTimeout(() => {
+      this.#isRenderScheduled = false;
+      this.#onChange();
+    }, RENDER_MS);
+  }
+}

@@ -1,0 +1,26 @@
+import { type ByteReader, ByteWriter, utf8, utf8Bytes } from "../../base/index.ts";
+import type { MessageTag } from "./tags.ts";
+
+/** A monitoring query to another node, or its reply. */
+export interface QueryMessage {
+  /** The reply repeats the id of the query. */
+  readonly id: number;
+  /** Any JSON value. A reply of `null` means that the node has no answer. */
+  readonly body: unknown;
+}
+
+export type QueryTag = typeof MessageTag.query | typeof MessageTag.queryReply;
+
+export function encodeQuery(tag: QueryTag, { id, body }: QueryMessage): Uint8Array {
+  const json = utf8Bytes(JSON.stringify(body ?? null));
+  const out = new ByteWriter(9 + json.length);
+  out.u8(tag);
+  out.u64(id);
+  out.bytes(json);
+  return out.view();
+}
+
+export const decodeQuery = (input: ByteReader): QueryMessage => ({
+  id: input.u64(),
+  body: JSON.parse(utf8(input.take(input.remaining))),
+});

@@ -1,0 +1,116 @@
+import { DurationHistogram, SLOT_COUNT } from "../../base/index.ts";
+import { commandsOf } from "../../execution/acl/index.ts";
+import type { NodeApi } from "../../node/index.ts";
+import type { CommandStatistics } from "../statistics/index.ts";
+
+export const HISTORY_SAMPLE_MS = 10_000;
+/** The samples of one hour take at most 400 KiB. */
+const SAMPLES_MAX = 360;
+/** The load is recorded for this many ranges of slots, of equal size. */
+const SLOT_RANGES = 128;
+
+/** The averages of the interval that ends at `atMs`, which is a multiple of HISTORY_SAMPLE_MS on the wall clock. */
+export interface Sample {
+  readonly atMs: number;
+  readonly requestsPerSecond: number;
+  readonly errorsPerSecond: number;
+  /** These two are undefined if there was no request. */
+  readonly medianUs?: number | undefined;
+  readonly p99Us?: number | undefined;
+  readonly diskFreeBytes?: number | undefined;
+  readonly writtenBytesPerSecond: number;
+}
+
+export interface LoadSample {
+  readonly atMs: number;
+  /** The commands per second that this node has run as a leader, for each range of slots. Empty if there were none. */
+  readonly ranges: readonly number[];
+}
+
+export interface HistorySources {
+  readonly node: Pick<NodeApi, "inspect" | "nowMs">;
+  readonly statistics: CommandStatistics;
+  /** The durations of gRPC calls. */
+  readonly calls: ReadonlyMap<string, DurationHistogram>;
+  readonly slotLoad: { commandsByRange(slotsPerRange: number): number[] };
+}
+
+interface Totals {
+  readonly nowMs: number;
+  readonly requests: number;
+  readonly errors: number;
+  readonly durations: DurationHistogram;
+  readonly writtenBytes: number;
+  readonly diskFreeBytes: number | undefined;
+  readonly ranges: readonly number[];
+}
+
+/** The duration of such a command tells how long its client wanted to wait. */
+const waitsOnPurpose = (name: string): boolean =>
+  name.startsWith("wait") || commandsOf(name)?.[0]?.flags.includes("blocking") === true;
+
+/** The last hour of one node, as differences between readings of its counters. It is lost when the node stops. */
+export class History {
+  readonly #sources: HistorySources;
+  readonly #samples: { readonly sample: Sample; readonly load: LoadSample }[] = [];
+  #totals: Totals;
+
+  constructor(sources: HistorySources) {
+    this.#sources = sources;
+    this.#totals = this.#read();
+  }
+
+  /** The caller must call this whenever the wall clock reaches a multiple of HISTORY_SAMPLE_MS. */
+  sample(wallMs: number): void {
+    const atMs = Math.round(wallMs / HISTORY_SAMPLE_MS) * HISTORY_SAMPLE_MS;
+    const [before, now] = [this.#totals, this.#read()];
+    this.#totals = now;
+    // The wall clock may have been set back.
+    while ((this.#samples.at(-1)?.sample.atMs ?? 0) >= atMs && this.#samples.length > 0) this.#samples.pop();
+    const rate = (count: number): number => Math.round((10_000 * count) / Math.max(1, now.nowMs - before.nowMs)) / 10;
+    const durations = now.durations.since(before.durations);
+    const sample: Sample = {
+      atMs,
+      requestsPerSecond: rate(now.requests - before.requests),
+      errorsPerSecond: rate(now.errors - before.errors),
+      ...(durations.count > 0 && { medianUs: durations.quantileUs(0.5), p99Us: durations.quantileUs(0.99) }),
+      diskFreeBytes: now.diskFreeBytes,
+      writtenBytesPerSecond: rate(now.writtenBytes - before.writtenBytes),
+    };
+    const ranges = now.ranges.map((commands, at) => rate(commands - (before.ranges[at] as number)));
+    this.#samples.push({ sample, load: { atMs, ranges: ranges.some((commands) => commands > 0) ? ranges : [] } });
+    if (this.#samples.length > SAMPLES_MAX) this.#samples.shift();
+  }
+
+  samplesAfter(afterMs: number): Sample[] {
+    return this.#samples.map(({ sample }) => sample).filter(({ atMs }) => atMs > afterMs);
+  }
+
+  loadAfter(afterMs: number): LoadSample[] {
+    return this.#samples.map(({ load }) => load).filter(({ atMs }) => atMs > afterMs);
+  }
+
+  #read(): Totals {
+    const { node, statistics, calls, slotLoad } = this.#sources;
+    const durations = new DurationHistogram();
+    for (const histogram of calls.values()) durations.add(histogram);
+    let requests = durations.count;
+    statistics.forEach((statistic) => {
+      requests += statistic.calls;
+      if (!waitsOnPurpose(statistic.name)) durations.add(statistic.durations);
+    });
+    let errors = 0;
+    // A redirection is not a failure.
+    for (const [kind, count] of statistics.errors) if (kind !== "MOVED") errors += count;
+    const { wal, store, disk } = node.inspect();
+    return {
+      nowMs: node.nowMs,
+      requests,
+      errors,
+      durations,
+      writtenBytes: wal.writtenBytes + store.engineWrittenBytes,
+      diskFreeBytes: disk.freeBytes,
+      ranges: slotLoad.commandsByRange(SLOT_COUNT / SLOT_RANGES),
+    };
+  }
+}

@@ -1,0 +1,162 @@
+import { latin1 } from "../../base/index.ts";
+import { commandsOf } from "../../execution/acl/index.ts";
+import type { CommandSpec } from "../../execution/commands/index.ts";
+import { type HotKey, type NodeApi, type NodeStatus, type ShardUsage, toNodeStatus } from "../../node/index.ts";
+import type { Connections } from "../connection/index.ts";
+import type { History, LoadSample, Sample } from "./history.ts";
+
+/** Measuring the shards takes a pass over the memtable, so it is repeated only at this interval. */
+const USAGE_INTERVAL_MS = 3_000;
+/** An older measurement is not reported. */
+const USAGE_AGE_MS_MAX = 15_000;
+/** The maximum number of hot keys, slow commands and clients that one node reports. */
+const ROWS_MAX = 100;
+/** Clients choose their names, which can be very long. */
+const NAME_CHARACTERS_MAX = 128;
+
+export interface StatusReport extends NodeStatus {
+  readonly version: string;
+  readonly uptimeMs: number;
+  readonly clients: number;
+  readonly usage?: readonly ShardUsage[] | undefined;
+}
+
+/** As in all reports, bytes are decoded as latin1. */
+export interface SlowRow {
+  readonly id: number;
+  readonly atMs: number;
+  readonly durationUs: number;
+  readonly args: readonly string[];
+  readonly address: string;
+}
+
+export interface ClientRow {
+  readonly id: number;
+  readonly address: string;
+  readonly name: string;
+  readonly user: string | undefined;
+  readonly library: string;
+  readonly ageMs: number;
+  readonly idleMs: number;
+  readonly commands: number;
+  readonly lastCommand: string | undefined;
+}
+
+export interface ClientReport {
+  readonly count: number;
+  /** The clients that have sent the most commands. */
+  readonly rows: readonly ClientRow[];
+}
+
+/** What a node reports on each topic. Nodes of other releases read these, so fields may be added but not renamed. */
+export interface Reports {
+  readonly status: StatusReport;
+  readonly history: readonly Sample[];
+  readonly load: readonly LoadSample[];
+  readonly hotKeys: readonly HotKey[];
+  readonly slowCommands: readonly SlowRow[];
+  readonly clients: ClientReport;
+}
+
+export type Topic = keyof Reports;
+
+/** The command that reveals the same information as the topic. */
+const COMMANDS: Readonly<Record<Topic, string>> = {
+  status: "info",
+  history: "info",
+  load: "cluster|slot-stats",
+  hotKeys: "monitor",
+  slowCommands: "slowlog|get",
+  clients: "client|list",
+};
+
+export const TOPICS: readonly Topic[] = Object.keys(COMMANDS) as Topic[];
+export const isTopic = (name: unknown): name is Topic => TOPICS.includes(name as Topic);
+export const commandOfTopic = (topic: Topic): CommandSpec => commandsOf(COMMANDS[topic])?.[0] as CommandSpec;
+
+export interface ReportSources {
+  readonly node: NodeApi;
+  readonly connections: Connections;
+  readonly history: History;
+  readonly slotLoad: { hotKeys(count: number, nowMs: number): HotKey[] };
+}
+
+/** Produces the reports of this node, for its own console and for those of other nodes. The caller checks permissions. */
+export class Reporter {
+  readonly #sources: ReportSources;
+  #usage: { readonly atMs: number; readonly shards: readonly ShardUsage[] } | undefined;
+  #isMeasuring = false;
+
+  constructor(sources: ReportSources) {
+    this.#sources = sources;
+  }
+
+  /** Answers `{topic, afterMs}`, where `afterMs` is the time of the last sample that the asker has. */
+  answer(query: unknown): Reports[Topic] | undefined {
+    const { topic, afterMs } = (query ?? {}) as { readonly topic?: unknown; readonly afterMs?: unknown };
+    if (!isTopic(topic) || typeof afterMs !== "number") return undefined;
+    const { node, history, slotLoad } = this.#sources;
+    switch (topic) {
+      case "status":
+        return this.#status();
+      case "history":
+        return history.samplesAfter(afterMs);
+      case "load":
+        return history.loadAfter(afterMs);
+      case "hotKeys":
+        return slotLoad.hotKeys(ROWS_MAX, node.nowMs);
+      case "slowCommands":
+        return this.#slowCommands();
+      case "clients":
+        return this.#clients();
+    }
+  }
+
+  /** The status never waits for the disk. It has the previous measurement of the shards, and starts the next one. */
+  #status(): StatusReport {
+    const { node, connections } = this.#sources;
+    const model = node.inspect();
+    const usageAgeMs = (): number => node.nowMs - (this.#usage?.atMs ?? Number.NEGATIVE_INFINITY);
+    if (!this.#isMeasuring && usageAgeMs() >= USAGE_INTERVAL_MS) {
+      this.#isMeasuring = true;
+      model.measureShards((shards) => {
+        this.#isMeasuring = false;
+        this.#usage = { atMs: node.nowMs, shards };
+      });
+    }
+    return {
+      ...toNodeStatus(model),
+      version: connections.serverInfo.version,
+      uptimeMs: connections.serverInfo.uptimeMs(),
+      clients: connections.size,
+      usage: usageAgeMs() <= USAGE_AGE_MS_MAX ? this.#usage?.shards : undefined,
+    };
+  }
+
+  #slowCommands(): SlowRow[] {
+    return this.#sources.connections.slow.log.latest(ROWS_MAX).map(({ id, atSeconds, value, args, address }) => ({
+      id,
+      atMs: atSeconds * 1_000,
+      durationUs: value,
+      args: args.map((arg) => latin1(arg)),
+      address,
+    }));
+  }
+
+  #clients(): ClientReport {
+    const { all, size, serverInfo, nowMs } = this.#sources.connections;
+    const busiest = [...all].sort((left, right) => right.commands - left.commands).slice(0, ROWS_MAX);
+    const rows = busiest.map((client) => ({
+      id: client.id,
+      address: client.socket.remoteAddress,
+      name: client.name.slice(0, NAME_CHARACTERS_MAX),
+      user: client.user?.name,
+      library: `${client.libraryName} ${client.libraryVersion}`.trim().slice(0, NAME_CHARACTERS_MAX),
+      ageMs: serverInfo.wallMs() - client.openedMs,
+      idleMs: nowMs - client.activeMs,
+      commands: client.commands,
+      lastCommand: client.lastCommand?.name,
+    }));
+    return { count: size, rows };
+  }
+}

@@ -1,0 +1,59 @@
+/** The JSON that the console's routes return. The page imports these types. They are not a public interface. */
+import type { Reports, Topic } from "../../core/service/console/index.ts";
+import type { ClusterStatus } from "../status-summary.ts";
+
+export type { LoadSample, MemberAction, Reports, Sample, Topic } from "../../core/service/console/index.ts";
+export type { GroupSummary, NodeSummary, ReplicaSummary } from "../status-summary.ts";
+
+/** The route `session`. */
+export interface Session {
+  /** The user's name, decoded as latin1. */
+  readonly user: string;
+  /** The node that serves the page. */
+  readonly node: string;
+  readonly version: string;
+  /** The reason for each topic that the user may not see, and for `commands` if the user may send none. */
+  readonly refusals: Partial<Record<Topic | "commands", string>>;
+}
+
+/** Something that is wrong or under way. */
+export interface Finding {
+  readonly severity: "critical" | "warning" | "notice";
+  readonly text: string;
+  readonly advice: string | undefined;
+}
+
+export interface NodeDetails {
+  readonly version: string;
+  readonly uptimeMs: number;
+  readonly clients: number;
+  readonly diskFreeBytes: number | undefined;
+}
+
+/** The route `status`. */
+export interface ClusterView extends ClusterStatus {
+  readonly nowMs: number;
+  /** The most severe finding comes first. */
+  readonly findings: readonly Finding[];
+  /** The number of keys in each database. */
+  readonly databases: readonly number[];
+  /** The number of keys in each shard whose leader has replied. */
+  readonly keys: Readonly<Record<number, number>>;
+  /** By node id, for the nodes that have replied. */
+  readonly details: Readonly<Record<string, NodeDetails>>;
+  readonly lastBackupAtMs: number | undefined;
+}
+
+/** The routes of the other topics. */
+export interface Gathered<T extends Topic> {
+  readonly nowMs: number;
+  readonly reports: readonly { readonly node: string; readonly report: Reports[T] }[];
+  /** The names of the nodes whose reports are missing. */
+  readonly missing: readonly string[];
+}
+
+/** The route `plan`. */
+export interface PlanCheck {
+  /** The reason why the cluster would refuse the action. */
+  readonly obstacle: string | undefined;
+}

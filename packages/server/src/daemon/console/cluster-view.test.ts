@@ -1,0 +1,55 @@
+import { expect, test } from "vitest";
+import { type NodeId, term } from "../../core/base/index.ts";
+import type { GroupStatus, NodeApi } from "../../core/node/index.ts";
+import { idleStatusModel } from "../../core/node/testing/status-model.ts";
+import { Role } from "../../core/raft/index.ts";
+import { membersOf } from "../../core/replication/cluster/index.ts";
+import type { StatusReport } from "../../core/service/console/index.ts";
+import { bootstrapPlan } from "../plan.ts";
+import { fileWith, statusOf } from "../testing/status-replies.ts";
+import { clusterViewOf } from "./cluster-view.ts";
+import type { Silence } from "./gatherer.ts";
+
+const map = bootstrapPlan(fileWith([1, 2, 3]));
+const ids = [...map.nodes.keys()];
+const node = {
+  map,
+  inspect: () => idleStatusModel(ids[0] as NodeId, map),
+  leaderOf: (group) => ({ node: membersOf(map, group)[0]?.node, term: term(3) }),
+} as NodeApi;
+
+type Reply = Silence | ((group: GroupStatus) => GroupStatus);
+const healthy: Reply = (group) => group;
+const follows: Reply = (group) => ({ ...group, role: Role.follower });
+
+function viewOf(...replies: Reply[]) {
+  const reportOf = (id: NodeId, reply: Reply): StatusReport | Silence =>
+    typeof reply === "string" ? reply : { ...statusOf(map, id, reply), version: "1", uptimeMs: 0, clients: 0 };
+  return clusterViewOf(node, new Map(ids.map((id, at) => [id, reportOf(id, replies[at] as Reply)])), 0);
+}
+
+test("a healthy cluster has no findings", () => {
+  expect(viewOf(healthy, healthy, healthy).findings).toEqual([]);
+});
+
+test("an election is a warning, and a lost quorum is critical and names the nodes to start", () => {
+  expect(viewOf(follows, follows, "late").findings).toMatchObject([
+    { severity: "warning", text: "There is no leader for shards 1, 2 and the cluster map." },
+    { severity: "warning", text: "node-3 does not answer: no reply within 2000 ms." },
+  ]);
+  expect(viewOf(follows, "down", "down").findings).toMatchObject([
+    { severity: "critical", advice: expect.stringMatching(/^Start node-2 and node-3\./) },
+    { severity: "warning", text: "node-2 and node-3 do not answer: fake has no connection to them." },
+  ]);
+});
+
+test("a node of an older release is not mistaken for a dead one, and no lag is invented for its shards", () => {
+  const view = viewOf(healthy, "older", healthy);
+  expect(view.ok).toBe(true);
+  expect(view.findings.map(({ text }) => text)).toEqual([
+    "The upgrade is not finished.",
+    "node-2: runs an older release, so its state is not shown.",
+  ]);
+  const led = view.groups.filter(({ leader }) => leader === "node-2");
+  expect(new Set(led.flatMap(({ replicas }) => replicas.map(({ lag }) => lag)))).toEqual(new Set([undefined]));
+});

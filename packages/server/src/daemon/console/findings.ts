@@ -1,0 +1,104 @@
+import { LEVEL_NEWEST, META_GROUP } from "../../core/base/index.ts";
+import { allGroupsOf, type ClusterStatus, type GroupSummary, needsUpgradeTo } from "../status-summary.ts";
+import type { Finding } from "./api.ts";
+
+const SEVERITIES: readonly Finding["severity"][] = ["critical", "warning", "notice"];
+/** The maximum number of shards or nodes that one finding names. */
+const NAMED_MAX = 8;
+
+/** The severity of a node's problem, and what to do. Other kinds are warnings whose own text has the advice. */
+const PROBLEMS: Readonly<Record<string, readonly [Finding["severity"], string]>> = {
+  unreachable: [
+    "warning",
+    "Start the node, or check its host and the network. If its data directory is lost, choose Replace in the Cluster view.",
+  ],
+  stopping: ["notice", "Wait until the node is ready again before you stop another one."],
+  "not-met": ["warning", "Start all nodes of the new cluster, and check that they reach each other's peer ports."],
+  "map-unknown": ["warning", "Start the nodes that are down."],
+  "no-leader": ["warning", "An election takes about a second. If this lasts, check the network between the nodes."],
+  "no-coordinator": ["notice", "This ends by itself once all nodes are running."],
+  "replica-stopped": ["critical", "Read the node's diagnostic log, remove the cause, and restart the node."],
+  "replica-damaged": [
+    "warning",
+    "Check the node's disk, and keep the other nodes running until the replica is rebuilt.",
+  ],
+  "catching-up": ["warning", "This ends by itself. Do not stop another node until then."],
+  behind: ["notice", "If the lag keeps growing, check the node's disk and CPU."],
+  "node-unreachable": ["warning", "Check the network and the firewall between the nodes' peer ports."],
+  "clock-off": ["warning", "Synchronize the host's clock, for example with NTP."],
+  "disk-full": ["critical", "Free disk space, enlarge the disk, or delete keys."],
+  "disk-low": ["warning", "Free disk space, enlarge the disk, or add nodes."],
+  "older-release": ["notice", "Upgrade the node. Until then, `sherd status` shows its state."],
+};
+
+/** Returns what is wrong with the cluster or under way in it, most severe first. */
+export function findingsOf(status: ClusterStatus): Finding[] {
+  const findings = [...quorumFindings(status), ...nodeFindings(status)];
+  if (needsUpgradeTo(LEVEL_NEWEST, status)) {
+    const advice = "Start this release on every node, then run `sherd cluster upgrade --finish`.";
+    findings.push({ severity: "warning", text: "The upgrade is not finished.", advice });
+  }
+  if (status.rebalancing) {
+    const advice = "This ends by itself, provided that enough nodes are running.";
+    findings.push({ severity: "notice", text: "Replicas are being moved between nodes.", advice });
+  }
+  return findings.sort((left, right) => SEVERITIES.indexOf(left.severity) - SEVERITIES.indexOf(right.severity));
+}
+
+/** Distinguishes the groups that cannot elect a leader from those that are about to. */
+function quorumFindings(status: ClusterStatus): Finding[] {
+  const down = new Set(status.nodes.filter(({ state }) => state === "unreachable").map(({ name }) => name));
+  const hasQuorum = ({ replicas }: GroupSummary): boolean =>
+    2 * replicas.filter(({ node, stopped }) => !down.has(node) && stopped === undefined).length > replicas.length;
+  const leaderless = allGroupsOf(status).filter(({ leader }) => leader === undefined);
+  const lost = leaderless.filter((group) => !hasQuorum(group));
+  const electing = leaderless.filter(hasQuorum);
+  const findings: Finding[] = [];
+  if (lost.length > 0) {
+    const start = down.size === 0 ? "Restart the nodes with stopped replicas." : `Start ${listed([...down])}.`;
+    findings.push({
+      severity: "critical",
+      text: `There is no quorum for ${describeGroups(lost, status)}, so requests to them fail.`,
+      advice: `${start} A majority of the replicas must be reachable. If only this node is cut off, open the console of another one.`,
+    });
+  }
+  if (electing.length > 0) {
+    const text = `There is no leader for ${describeGroups(electing, status)}.`;
+    findings.push({ severity: "warning", text, advice: PROBLEMS["no-leader"]?.[1] });
+  }
+  return findings;
+}
+
+/** A problem that several nodes report is one finding. */
+function nodeFindings({ nodes, ok }: ClusterStatus): Finding[] {
+  const reporters = new Map<string, { readonly kind: string; readonly names: string[] }>();
+  for (const { name, problems } of nodes) {
+    for (const { kind, text } of problems) {
+      if (kind === "no-leader" && !ok) continue;
+      reporters.set(text, { kind, names: [...(reporters.get(text)?.names ?? []), name] });
+    }
+  }
+  return [...reporters].map(([text, { kind, names }]) => {
+    const [severity, advice] = PROBLEMS[kind] ?? ["warning"];
+    const several = names.length > 1;
+    const sentence =
+      kind === "unreachable"
+        ? `${listed(names)} ${several ? text.replace(/^does/, "do").replace(/ to it$/, " to them") : text}.`
+        : `${listed(names)}: ${text}.`;
+    return { severity, text: sentence, advice };
+  });
+}
+
+function describeGroups(groups: readonly GroupSummary[], { coordinator }: ClusterStatus): string {
+  const shards = groups.filter((one) => one !== coordinator && one.group !== META_GROUP).map(({ group }) => `${group}`);
+  return listed([
+    ...(shards.length === 0 ? [] : [`${shards.length === 1 ? "shard" : "shards"} ${listed(shards, ", ")}`]),
+    ...(groups.some((one) => one === coordinator) ? ["the coordinator"] : []),
+    ...(groups.some(({ group }) => group === META_GROUP) ? ["the cluster map"] : []),
+  ]);
+}
+
+function listed(names: readonly string[], beforeLast = " and "): string {
+  if (names.length > NAMED_MAX) return `${names.slice(0, NAMED_MAX).join(", ")} and ${names.length - NAMED_MAX} more`;
+  return names.length < 2 ? names.join("") : `${names.slice(0, -1).join(", ")}${beforeLast}${names.at(-1)}`;
+}

@@ -1,0 +1,48 @@
+import type { Node } from "../../core/node/index.ts";
+import type { Connections } from "../../core/service/connection/index.ts";
+import { ConsolePolicy, HISTORY_SAMPLE_MS, History, Reporter } from "../../core/service/console/index.ts";
+import { consoleRoutes, type FurtherRoutes, type GrpcStatistics } from "../../front/index.ts";
+import type { NodeConfig } from "../node-config.ts";
+import { Gatherer } from "./gatherer.ts";
+import { NodeConsole } from "./service.ts";
+
+export interface OpenConsole {
+  /** Undefined if this node serves no console. It still reports to the consoles of other nodes. */
+  readonly routes: FurtherRoutes | undefined;
+  close(): void;
+}
+
+export function openConsole(
+  config: NodeConfig,
+  node: Node,
+  connections: Connections,
+  grpc: GrpcStatistics,
+): OpenConsole {
+  const { queries, host } = node.components;
+  const { slotLoad } = host;
+  const history = new History({ node, slotLoad, statistics: connections.statistics, calls: grpc.durations });
+  const reporter = new Reporter({ node, slotLoad, connections, history });
+  queries.answerWith((query) => reporter.answer(query));
+
+  let timer: NodeJS.Timeout;
+  // All nodes take their samples at the same times. A timer may fire a little early, so a near multiple is skipped.
+  const schedule = (): void => {
+    const untilNextMs = HISTORY_SAMPLE_MS - ((Date.now() + 1_000) % HISTORY_SAMPLE_MS) + 1_000;
+    timer = setTimeout(() => {
+      history.sample(Date.now());
+      schedule();
+    }, untilNextMs).unref();
+  };
+  schedule();
+
+  const { mode = "protected", hosts = [] } = config.console ?? {};
+  const policy = new ConsolePolicy({ mode, hosts: [config.addresses.host, config.listenHost, ...hosts] });
+  const service = new NodeConsole(connections, policy, new Gatherer(node, queries, reporter));
+  return {
+    routes: mode === "no" ? undefined : consoleRoutes(service, connections),
+    close() {
+      clearTimeout(timer);
+      queries.answerWith(() => undefined);
+    },
+  };
+}

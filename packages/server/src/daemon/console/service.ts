@@ -1,0 +1,139 @@
+import { commandsOf, denialOf, type User } from "../../core/execution/acl/index.ts";
+import type { CommandSpec } from "../../core/execution/commands/index.ts";
+import type { NodeApi } from "../../core/node/index.ts";
+import type { Connections } from "../../core/service/connection/index.ts";
+import {
+  type ConsolePolicy,
+  commandOfTopic,
+  isTopic,
+  memberActionOf,
+  obstacleTo,
+  TOPICS,
+  type Topic,
+} from "../../core/service/console/index.ts";
+import { userFor } from "../../front/credentials.ts";
+import { type ConsoleRequest, type ConsoleService, Refused } from "../../front/index.ts";
+import type { ClusterView, Gathered, PlanCheck, Session } from "./api.ts";
+import { clusterViewOf } from "./cluster-view.ts";
+import type { Gatherer } from "./gatherer.ts";
+
+/** Every user may run HELLO, so checking it only authenticates. */
+const HELLO = commandsOf("hello")?.[0] as CommandSpec;
+
+const SIGN_IN = new Refused(401, "The user name or the password is wrong.");
+const LOADING = new Refused(
+  503,
+  "The node has not loaded the users since it started, which needs a quorum of the cluster map. Try again shortly.",
+);
+const BUSY = new Refused(503, "The console has too many requests in flight. Try again shortly.");
+
+/** `status` is what `/status` and `/metrics` also reveal. */
+type Scope = "status" | "data";
+const scopeOf = (topic: Topic): Scope => (commandOfTopic(topic).name === "info" ? "status" : "data");
+const needs = ({ name }: CommandSpec): string =>
+  `This needs permission to run ${name.replace("|", " ").toUpperCase()}.`;
+
+/** Checks and answers the requests of the console. */
+export class NodeConsole implements ConsoleService {
+  readonly #node: NodeApi;
+  readonly #connections: Connections;
+  readonly #policy: ConsolePolicy;
+  readonly #gatherer: Gatherer;
+
+  constructor(connections: Connections, policy: ConsolePolicy, gatherer: Gatherer) {
+    this.#node = connections.node;
+    this.#connections = connections;
+    this.#policy = policy;
+    this.#gatherer = gatherer;
+  }
+
+  admitToFiles(request: ConsoleRequest): Refused | undefined {
+    const refusal = this.#policy.hostRefusalOf(request);
+    return refusal === undefined ? undefined : new Refused(403, refusal);
+  }
+
+  admitToCommands(request: ConsoleRequest): Refused | User {
+    return this.#admit(request, HELLO, "data");
+  }
+
+  async answer(request: ConsoleRequest, route: string, query: URLSearchParams): Promise<unknown> {
+    if (route === "session") return this.#session(request);
+    if (route === "commands") {
+      const user = this.admitToCommands(request);
+      return user instanceof Refused ? user : {};
+    }
+    if (route === "plan") return this.#plan(request, query);
+    if (!isTopic(route)) return new Refused(404, "The console has no such route.");
+    const user = this.#admit(request, commandOfTopic(route), scopeOf(route));
+    if (user instanceof Refused) return user;
+    if (route === "status") return this.#status();
+    const afterMs = Number(query.get("after"));
+    return Number.isSafeInteger(afterMs) ? this.#gather(route, afterMs) : new Refused(400, "`after` must be a time.");
+  }
+
+  onError(error: unknown): void {
+    this.#node.warnRateLimited("console", "a request of the console failed", { error: String(error) });
+  }
+
+  /** The origin is checked first, so that another page can neither try passwords nor fill the ACL log. */
+  #admit(request: ConsoleRequest, spec: CommandSpec, scope: Scope): Refused | User {
+    const foreign = this.#policy.hostRefusalOf(request) ?? this.#policy.originRefusalOf(request);
+    if (foreign !== undefined) return new Refused(403, foreign);
+    const { authorization, address, port } = request;
+    // As on `/status`, the last known users suffice for the status. Data needs the current ones.
+    const requester = {
+      authorization,
+      address: `${address}:${port}`,
+      protocol: scope === "status" ? "HTTP" : "console",
+    };
+    const user = userFor(this.#node, this.#connections.access, requester, spec, []);
+    if (user === "unauthenticated") return SIGN_IN;
+    if (user === "loading") return LOADING;
+    if (typeof user === "string") return new Refused(403, needs(spec));
+    const refusal = scope === "data" ? this.#policy.dataRefusalOf(user, request) : undefined;
+    return refusal === undefined ? user : new Refused(403, refusal);
+  }
+
+  /** Tells the page what it need not try, so that an open page adds nothing to the ACL log. */
+  #session(request: ConsoleRequest): Refused | Session {
+    const user = this.#admit(request, HELLO, "status");
+    if (user instanceof Refused) return user;
+    const noData = this.#policy.dataRefusalOf(user, request);
+    const refusals: Session["refusals"] = noData === undefined ? {} : { commands: noData };
+    for (const topic of TOPICS) {
+      const spec = commandOfTopic(topic);
+      if (denialOf(user, spec, []) !== undefined) refusals[topic] = needs(spec);
+      else if (noData !== undefined && scopeOf(topic) === "data") refusals[topic] = noData;
+    }
+    const node = this.#nameOf(this.#node.id);
+    return { user: user.name, node, version: this.#connections.serverInfo.version, refusals };
+  }
+
+  #plan(request: ConsoleRequest, query: URLSearchParams): Refused | PlanCheck {
+    const known = memberActionOf(query.get("action") ?? "");
+    if (known === undefined) return new Refused(400, "The console has no such action.");
+    const user = this.#admit(request, known.spec, "data");
+    return user instanceof Refused ? user : { obstacle: obstacleTo(known.action, query.get("node") ?? "", this.#node) };
+  }
+
+  async #status(): Promise<Refused | ClusterView> {
+    const replies = await this.#gatherer.gather("status", 0);
+    return replies === undefined ? BUSY : clusterViewOf(this.#node, replies, Date.now());
+  }
+
+  async #gather<T extends Topic>(topic: T, afterMs: number): Promise<Refused | Gathered<T>> {
+    const replies = await this.#gatherer.gather(topic, afterMs);
+    if (replies === undefined) return BUSY;
+    const reports: Gathered<T>["reports"][number][] = [];
+    const missing: string[] = [];
+    for (const [id, report] of replies) {
+      if (typeof report === "string") missing.push(this.#nameOf(id));
+      else reports.push({ node: this.#nameOf(id), report });
+    }
+    return { nowMs: Date.now(), reports, missing };
+  }
+
+  #nameOf(id: NodeApi["id"]): string {
+    return this.#node.map.nodes.get(id)?.name ?? id;
+  }
+}

@@ -1,0 +1,353 @@
+/** Drives the console in Chromium. SHERD_TEST_MEMBERS sets the size of the large values. */
+import { once } from "node:events";
+import { readFileSync } from "node:fs";
+import { createServer } from "node:http";
+import type { AddressInfo } from "node:net";
+import { RespConnection, type RespValue } from "@sherd/client";
+import type { Browser, Page } from "playwright-core";
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
+import { sendHttpRequest } from "../../packages/server/src/daemon/http-request.ts";
+import { allGroupsOf } from "../../packages/server/src/daemon/status-summary.ts";
+import { TestAuthority } from "../../packages/server/src/platform/tls/testing/authority.ts";
+import { checkLayout, expectText, launchChromium, openPage } from "../harness/browser.ts";
+import { TestCluster } from "../harness/cluster.ts";
+import { flagsOf } from "../harness/tls-cluster.ts";
+import { ADMIN, dial, startWithUsers } from "../harness/users.ts";
+
+const MEMBERS = Number(process.env["SHERD_TEST_MEMBERS"] ?? 20_000);
+const MARKUP = '<img src=x onerror="alert(1)"><script>alert(2)</script>';
+
+let browser: Browser;
+beforeAll(async () => {
+  browser = await launchChromium();
+});
+afterAll(() => browser.close());
+
+const open = (cluster: TestCluster, view = "", name = "node-1"): Promise<Page> =>
+  openPage(browser, `http://127.0.0.1:${cluster.node(name).httpPort}/#/${view}`);
+const card = (page: Page, name: string) => page.getByRole("region", { name, exact: true });
+const press = (page: Page, name: string) => page.getByRole("button", { name, exact: true }).click();
+const go = (page: Page, name: string) => page.getByRole("link", { name, exact: true }).click();
+const decoded = (reply: RespValue): unknown =>
+  reply instanceof Uint8Array
+    ? Buffer.from(reply).toString("latin1")
+    : Array.isArray(reply)
+      ? reply.map(decoded)
+      : reply;
+
+/** Fills in the open dialog and confirms it. */
+async function submit(page: Page, action: string, fields: Readonly<Record<string, string>> = {}): Promise<void> {
+  const dialog = page.getByRole("dialog");
+  for (const [label, text] of Object.entries(fields)) await dialog.getByLabel(label, { exact: true }).fill(text);
+  await dialog.getByRole("button", { name: action, exact: true }).click();
+}
+
+async function confirm(...args: Parameters<typeof submit>): Promise<void> {
+  await submit(...args);
+  await args[0].getByRole("dialog").waitFor({ state: "detached" });
+}
+
+async function enter(page: Page, label: string, text: string): Promise<void> {
+  await page.getByLabel(label, { exact: true }).fill(text);
+  await page.keyboard.press("Enter");
+}
+
+describe("on one cluster", () => {
+  let cluster: TestCluster;
+  let client: RespConnection;
+  const call = async (...command: (string | Uint8Array)[]) => decoded(await client.call(command));
+  beforeAll(async () => {
+    cluster = await TestCluster.shared();
+    client = await RespConnection.open({ host: "127.0.0.1", port: cluster.node("node-2").respPort });
+    await Promise.all(Array.from({ length: 250 }, (_, at) => call("SET", `user:${at}`, `{"id":${at}}`)));
+  });
+  afterAll(async () => {
+    client.destroy();
+    await cluster.dispose();
+  });
+
+  test("keys are searched and paged, also with the keyboard, and any bytes stay text", async () => {
+    await call("SET", Buffer.from(`odd:${MARKUP}\xff\n`, "latin1"), Buffer.from(`${MARKUP}\0\r\n\xfe`, "latin1"));
+    const page = await open(cluster, "data");
+    await enter(page, "Key prefix", "user:");
+    const seen = new Set<string>();
+    for (const number of [1, 2, 3]) {
+      await expectText(card(page, "Keys").getByRole("status"), `Page ${number}`);
+      for (const name of await page.locator(".keys .mono").allInnerTexts()) seen.add(name);
+      if (number < 3) await press(page, "Next");
+    }
+    expect(seen).toEqual(new Set(Array.from({ length: 250 }, (_, at) => `user:${at}`)));
+    await enter(page, "Key prefix", "odd:<");
+    await expectText(card(page, "Keys").getByRole("status"), "1 key");
+    for (const key of ["Tab", "Tab", "Tab", "Enter"]) await page.keyboard.press(key);
+    await expectText(card(page, "Value").locator("h2"), `odd:${MARKUP}\\xff\\n`);
+    await expectText(card(page, "Value").locator("pre"), `${MARKUP}\\x00\\r\\n\\xfe`);
+    await press(page, "Edit");
+    await checkLayout(page, "edit");
+    await confirm(page, "Save", { Value: "\\xfd\\r\\n\\\\" });
+    expect(await call("GET", Buffer.from(`odd:${MARKUP}\xff\n`, "latin1"))).toBe("\xfd\r\n\\");
+    expect(await page.locator("main img, main script").count()).toBe(0);
+  });
+
+  test("keys of every type are created, edited and deleted", async () => {
+    const page = await open(cluster, "data?db=3");
+    await call("SELECT", "3");
+    onTestFinished(async () => void (await call("SELECT", "0")));
+    const create = async (type: string, fields: Record<string, string>): Promise<void> => {
+      await press(page, "New key");
+      await page.getByLabel("Type", { exact: true }).selectOption(type);
+      await confirm(page, "Save", { Key: type, ...fields });
+      await expectText(page.locator(".facts"), new RegExp(`^${type}`));
+    };
+    const act = async (button: string, fields?: Record<string, string>): Promise<void> => {
+      await press(page, button);
+      await confirm(page, fields === undefined ? "Delete" : "Save", fields);
+    };
+    await create("string", { Value: "one" });
+    await act("Set TTL", { "TTL in seconds": "900" });
+    await act("Edit", { Value: "a\\n\nb" });
+    expect([await call("GET", "string"), await call("TTL", "string")]).toEqual(["a\\n\nb", expect.closeTo(900, -2)]);
+    await expectText(page.locator(".facts"), "expires in 15 min");
+    await press(page, "Edit");
+    await call("SET", "string", "by another client");
+    await submit(page, "Save", { Value: "lost update" });
+    await expectText(page.getByRole("dialog"), "Another client has changed this");
+    await page.keyboard.press("Escape");
+    expect(await call("GET", "string")).toBe("by another client");
+
+    await create("hash", { Field: "a", Value: "1", "TTL in seconds": "500" });
+    await act("Add field", { Field: "b", Value: "2" });
+    await act("Edit a", { Value: "3" });
+    await act("Delete b");
+    expect(await call("HGETALL", "hash")).toEqual(["a", "3"]);
+    expect(await call("HTTL", "hash", "FIELDS", "1", "a")).toEqual([expect.closeTo(500, -2)]);
+
+    await create("list", { Element: "x" });
+    for (const Element of ["y", "x"]) await act("Add element", { Element });
+    await act("Edit 1", { Element: "z" });
+    await act("Delete 2");
+    expect(await call("LRANGE", "list", "0", "-1")).toEqual(["x", "z"]);
+
+    await create("set", { Member: "m" });
+    await act("Edit m", { Member: "n" });
+    expect(await call("SMEMBERS", "set")).toEqual(["n"]);
+
+    await create("zset", { Member: "m", Score: "1.5" });
+    await act("Edit 0", { Score: "-inf" });
+    expect(await call("ZRANGE", "zset", "0", "-1", "WITHSCORES")).toEqual(["m", "-inf"]);
+
+    await create("stream", { ID: "1-1", Field: "f", Value: "v" });
+    await act("Add entry", { ID: "2-1", Field: "g", Value: "w" });
+    await act("Delete 1-1");
+    expect(await call("XRANGE", "stream", "-", "+")).toEqual([["2-1", ["g", "w"]]]);
+    await act("Delete key");
+    await expectText(card(page, "Value"), "This key does not exist.");
+    expect(await call("DBSIZE")).toBe(5);
+  });
+
+  test("large values are shown in pages", async () => {
+    for (let from = 0; from < MEMBERS; from += 10_000) {
+      const numbers = Array.from({ length: Math.min(10_000, MEMBERS - from) }, (_, at) => from + at);
+      await call("ZADD", "scores", ...numbers.flatMap((at) => [`${at}`, `player:${at}`]));
+      await call(
+        "HSET",
+        "profiles",
+        ...numbers.flatMap((at) => [`player:${at}`, `{"level":${at % 60},"guild":"north"}`]),
+      );
+    }
+    await call("SETRANGE", "bitmap", "5000000", "end");
+    const page = await open(cluster, "data?key=scores");
+    const value = card(page, "Value");
+    await expectText(value, `${MEMBERS.toLocaleString("en")} members`);
+    await value.getByRole("button", { name: "Next" }).click();
+    await expectText(value.locator("tbody tr").first(), /^100\s+player:100\s/);
+    await enter(page, "Start at rank", "-1");
+    await expectText(value.locator("tbody"), new RegExp(`^${MEMBERS - 1}\\s+player:${MEMBERS - 1}\\s`));
+    await page.goto(page.url().replace("scores", "profiles"));
+    await expectText(value, "fields");
+    await expect.poll(() => value.locator("tbody tr").count()).toBe(100);
+    await checkLayout(page, "data");
+    await page.goto(page.url().replace("profiles", "bitmap"));
+    await enter(page, "Start at byte", "5000000");
+    await expectText(value.locator("pre"), /^end$/);
+    await press(page, "Edit");
+    await confirm(page, "Save", { Value: "END!" });
+    expect([await call("GETRANGE", "bitmap", "-5", "-1"), await call("STRLEN", "bitmap")]).toEqual([
+      "\0END!",
+      5_000_004,
+    ]);
+  });
+
+  test("the command line completes, keeps its connection's state, and survives a reply that is too large", async () => {
+    const page = await open(cluster, "commands");
+    const log = page.getByRole("log");
+    const run = (line: string) => enter(page, "Command", line);
+    await page.getByLabel("Command", { exact: true }).fill("hgeta");
+    await expectText(page.locator("#completion"), "HGETALL");
+    await page.keyboard.press("Tab");
+    expect(await page.getByLabel("Command", { exact: true }).inputValue()).toBe("HGETALL ");
+    for (const line of ["multi", 'set "a b" "\\xff"', 'get "a b"', "exec"]) await run(line);
+    await expectText(log, '1) OK\n2) "\\xff"');
+    await run("flushall");
+    await press(page, "Cancel");
+    await run("subscribe news");
+    await expectText(log, "3) (integer) 1");
+    await call("PUBLISH", "news", MARKUP);
+    await expectText(log, "<script>alert(2)</script>");
+    await press(page, "Disconnect");
+    await expectText(log, "Disconnected.");
+    await call("SETRANGE", "huge", `${65 * 1024 * 1024}`, "x");
+    await run("get huge");
+    await expectText(log, "larger than 64 MiB");
+    await run("del huge");
+    await run("get user:7");
+    await expectText(log, '"{\\"id\\":7}"');
+    await page.getByLabel("Command", { exact: true }).fill("set greeting hello e");
+    await checkLayout(page, "commands");
+  });
+
+  test("the load, hot keys, slow commands and clients of other nodes are shown", async () => {
+    await call("CLIENT", "SETNAME", "checkout");
+    await call("CONFIG", "SET", "slowlog-log-slower-than", "0");
+    await call("GET", MARKUP);
+    await call("CONFIG", "SET", "slowlog-log-slower-than", "10000000");
+    const page = await open(cluster, "activity");
+    const load = setInterval(() => void Promise.all([call("INCR", "visits"), call("GET", "visits")]), 20);
+    onTestFinished(() => clearInterval(load));
+    await expectText(card(page, "Hot keys").locator("tbody tr").first(), /^visits/);
+    await expectText(card(page, "Slow commands"), MARKUP);
+    await expectText(card(page, "Clients"), /node-2\s+default\s+checkout/);
+    const first = Math.floor(Number(await call("CLUSTER", "KEYSLOT", "visits")) / 128) * 128;
+    await expectText(card(page, "Load by slot"), `Busiest now: slots ${first}–${first + 127}`);
+    await checkLayout(page, "activity");
+    await go(page, "Overview");
+    await expectText(card(page, "Requests"), /All\s+[1-9]/);
+    await expectText(card(page, "Latency"), /Median\s+[\d.]+ ms/);
+    await checkLayout(page, "overview");
+  });
+
+  test("another web page can neither read the console nor open its WebSocket", async () => {
+    const server = createServer((_, response) => response.end("another page")).listen(0, "127.0.0.1");
+    await once(server, "listening");
+    const page = await browser.newPage();
+    onTestFinished(async () => {
+      await page.close();
+      server.close();
+    });
+    await page.goto(`http://127.0.0.1:${(server.address() as AddressInfo).port}/`);
+    const api = `//127.0.0.1:${cluster.firstNode.httpPort}/console/api`;
+    expect(await page.evaluate(`fetch("${api}/status").then(() => "read", () => "refused")`)).toBe("refused");
+    const socket = `Object.assign(new WebSocket("ws:${api}/resp", "resp"), { onopen: () => done("open"), onerror: () => done("refused") })`;
+    expect(await page.evaluate(`new Promise((done) => ${socket})`)).toBe("refused");
+  });
+
+  test("resharding shows its plan, asks first, and is visible as it happens", async () => {
+    const page = await open(cluster, "cluster");
+    await expectText(card(page, "Shards"), "KiB");
+    await checkLayout(page, "cluster");
+    await press(page, "Reshard");
+    await page.getByLabel("Number of shards", { exact: true }).fill("6");
+    await expectText(page.getByRole("dialog"), /2,73\d slots with about .* will move[^]*\(new\)/);
+    await checkLayout(page, "reshard-plan");
+    expect((await cluster.status()).reshard).toBeUndefined();
+    await confirm(page, "Move slots", { "Rate limit in MiB/s": "0.1" });
+    await expectText(card(page, "Slots"), "slots have moved");
+    await checkLayout(page, "resharding");
+    await call("CLUSTER", "RESHARD", "6", "RATE", "100000000");
+    await go(page, "Overview");
+    await expectText(page.locator(".tiles"), /6 of 6/);
+    await expect.poll(() => card(page, "Health").innerText(), { timeout: 60_000 }).not.toContain("being moved");
+  });
+
+  test("a killed node, a lost quorum and the loss of the console's own node are reported, and so is the recovery", async () => {
+    const groups = allGroupsOf(await cluster.status()).length;
+    const page = await open(cluster, "cluster");
+    await press(page, "Drain node-3");
+    await expectText(page.getByRole("dialog"), "only 2 nodes would remain");
+    await press(page, "Cancel");
+    await cluster.kill("node-3");
+    await expectText(card(page, "Nodes"), /node-3\s+unreachable/);
+    await expect.poll(() => card(page, "Shards").getByText("leader", { exact: true }).count()).toBe(groups);
+    await press(page, "Replace node-3");
+    await expectText(page.getByRole("dialog"), `It copies ${groups} replicas`);
+    await press(page, "Cancel");
+    await checkLayout(page, "node-down");
+    await cluster.kill("node-2");
+    await expectText(page.getByRole("alert"), /There is no quorum for shards .* Start node-2 and node-3/);
+    await go(page, "Overview");
+    await checkLayout(page, "no-quorum");
+    await cluster.kill("node-1");
+    await expectText(page.getByRole("alert"), "node-1 does not answer.");
+    await checkLayout(page, "no-node");
+    await cluster.startAll();
+    await expectText(card(page, "Health"), "The cluster is healthy");
+    await go(page, "Data");
+    await enter(page, "Key prefix", "user:249");
+    await expectText(card(page, "Keys").getByRole("status"), "1 key");
+  });
+});
+
+test("users sign in, get what their rules allow, and an administrator drains a node", async () => {
+  const cluster = await startWithUsers(4);
+  const admin = await dial(cluster, "node-1", ADMIN);
+  await admin.call(["ACL", "SETUSER", "reader", "on", ">pä:ss", "~public:*", "+@read", "+info"]);
+  await admin.call(["MSET", "public:a", "visible", "secret:b", "hidden"]);
+  const page = await open(cluster, "data");
+  const signIn = async (user: string, password: string): Promise<void> => {
+    await page.getByLabel("User").fill(user);
+    await enter(page, "Password", password);
+  };
+  await signIn("reader", "wrong");
+  await expectText(page.getByRole("alert"), "is wrong");
+  await checkLayout(page, "sign-in");
+  await signIn("reader", "pä:ss");
+  await page.getByRole("link", { name: /secret:b\s*no access/ }).click();
+  await expectText(card(page, "Value"), "NOPERM");
+  await page.getByRole("link", { name: /public:a/ }).click();
+  await press(page, "Delete key");
+  await submit(page, "Delete");
+  await expectText(page.getByRole("dialog"), "NOPERM");
+  await press(page, "Cancel");
+  await go(page, "Activity");
+  await expectText(card(page, "Hot keys"), "This needs permission to run MONITOR.");
+  expect(await page.evaluate("[localStorage.length, sessionStorage.length, document.cookie]")).toEqual([0, 0, ""]);
+  await admin.call(["ACL", "DELUSER", "reader"]);
+  await signIn(ADMIN.username, ADMIN.password);
+  await go(page, "Cluster");
+  await press(page, "Drain node-4");
+  await expectText(page.getByRole("dialog"), /node-4 hands over \d replicas/);
+  await checkLayout(page, "drain");
+  await confirm(page, "Drain");
+  await expect.poll(() => card(page, "Nodes").innerText(), { timeout: 120_000 }).toMatch(/node-4\s+ready\s+drained/);
+});
+
+test("the console works over TLS, where a client certificate counts like a password", async () => {
+  const authority = await TestAuthority.create();
+  const [own, client] = [await authority.issue("node-1"), await authority.issue("client", { usage: "client" })];
+  const args = (): string[] => [...flagsOf(own), "--tls-client-auth", "optional"];
+  const { host, httpPort: port } = (await TestCluster.start({ nodes: 1, shards: 1, args })).firstNode;
+  const page = await openPage(browser, `https://${host}:${port}/#/commands`);
+  await enter(page, "Command", "ping");
+  await expectText(page.getByRole("log"), "PONG");
+  const remote = { host, port, path: "/console/api/clients", headers: { "x-forwarded-for": "192.0.2.1" } };
+  const statusWith = async (files: object): Promise<number> => {
+    const tls = { ca: authority.text, ...files };
+    return (await sendHttpRequest({ ...remote, tls, timeoutMs: 10_000, replyBytesMax: 100_000 })).status;
+  };
+  expect(await statusWith({})).toBe(403);
+  expect(await statusWith({ cert: readFileSync(client.cert), key: readFileSync(client.key) })).toBe(200);
+});
+
+test("a hundred shards are visible at once, and a lost node is declared replaced", async () => {
+  const cluster = await TestCluster.start({ shards: 100 });
+  const page = await open(cluster, "cluster");
+  await expect.poll(() => page.locator(".grid i.leader").count()).toBe(102);
+  await checkLayout(page, "100-shards");
+  await cluster.kill("node-2");
+  await expect.poll(() => page.locator(".grid i.down").count()).toBe(102);
+  await expect.poll(() => page.locator(".grid i.leader").count()).toBe(102);
+  await checkLayout(page, "100-shards-node-down");
+  await press(page, "Replace node-2");
+  await confirm(page, "Replace");
+  await expectText(card(page, "Nodes"), "replacing");
+});
