@@ -4,8 +4,10 @@ import { join } from "node:path";
 import { RespConnection } from "@sherd/client";
 import { sherd } from "@sherd/testkit";
 import { afterAll, beforeAll, beforeEach, expect, onTestFinished, test } from "vitest";
+import { openSource, readStore, Store } from "../../packages/server/src/cli/data/index.ts";
 import { valkeyVersion } from "../../packages/server/src/core/execution/commands/testing/redis.ts";
 import { TestCluster } from "../harness/cluster.ts";
+import { contentsOf, writeEveryType } from "../harness/every-type.ts";
 import { startRedis } from "../harness/redis.ts";
 
 /** Far enough from now that no key expires during a test. */
@@ -47,6 +49,23 @@ test("all databases are exported, imported and copied, each into its own", async
     expect(await node.call(["DBSIZE"])).toBe(2);
     expect(await node.call(["GET", "same"])).toEqual(new Uint8Array(Buffer.from(number)));
   }
+});
+
+test("a snapshot has every type as commands have shown it, whatever is written afterwards", async () => {
+  await writeEveryType(node, 1_000);
+  expect(await node.call(["SWAPDB", "0", "3"])).toBe("OK");
+  await node.call(["HSET", "expiring", "field", "value"]);
+  await node.call(["HPEXPIRE", "expiring", "1", "FIELDS", "1", "field"]);
+  const store = await Store.open({ host: "127.0.0.1", port }, { timeoutMs: 60_000, notify: () => undefined });
+  onTestFinished(() => store.destroy());
+  const scanned = await contentsOf((sink) => readStore(store, sink));
+  const source = await openSource(store, { requiresSnapshot: "always" });
+  expect(await node.call(["FLUSHALL"])).toBe("OK");
+  expect(await node.call(["SET", "later", "value"])).toBe("OK");
+  expect(scanned).toHaveLength(21);
+  expect(await contentsOf((sink) => source.read(sink))).toEqual(scanned);
+  await source.close();
+  await expect(contentsOf((sink) => source.read(sink))).rejects.toThrow("SHERD_SNAPSHOT_LOST");
 });
 
 test.skipIf(valkeyVersion() === undefined)("from Valkey and back: hash fields with a TTL", async () => {

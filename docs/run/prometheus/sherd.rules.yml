@@ -78,6 +78,20 @@ groups:
         annotations:
           summary: A cross-shard transaction has locked keys in shard {{ $labels.shard }} for {{ $value | humanizeDuration }}
           description: Commands on those keys wait or fail until the coordinator has a leader that can reach the shard. Run `sherd status`.
+      - alert: SherdBackupOld
+        expr: min by (job) (sherd_last_backup_age_seconds) > 26 * 3600
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: The latest backup of {{ $labels.job }} is {{ $value | humanizeDuration }} old
+          description: The daily backup has failed or has not run. See `journalctl --unit sherd-backup` on the host that makes it.
+      - alert: SherdBackupMissing
+        expr: count by (job) (sherd_info) unless count by (job) (sherd_last_backup_age_seconds)
+        for: 26h
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.job }} has never had a backup"
+          description: Schedule `sherd backup`, or report other backups with SHERD.LASTBACKUP.
       - alert: SherdClockOff
         expr: abs(sherd_clock_offset_seconds) > 1
         for: 5m

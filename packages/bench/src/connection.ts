@@ -100,6 +100,7 @@ class FakeNode {
       ownerChanges: 0,
       atomicReads: { reads: 0, conflicts: 0 },
       changeSettings: () => undefined,
+      recordBackup: () => undefined,
       reshard: () => undefined,
       cancelReshard: () => undefined,
       finishUpgrade: () => undefined,

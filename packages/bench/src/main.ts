@@ -10,6 +10,7 @@
  *   restart     memory and crash recovery time of one node with many keys
  *   large       cost of reads, writes and a restart on one node whose data is much larger than its memory
  *   replace     time to re-replicate after one of three nodes loses its disk, and client latency meanwhile
+ *   backup      time and memory of export and import, compared with Redis' RDB files
  *   expiry      client latency while many keys expire in the same second
  *   log         the write-ahead log compared with raw writes
  *   store       the storage layer: loading, updates, misses, restart and memory
@@ -28,6 +29,7 @@ const PROGRAMS: Readonly<Record<string, string>> = {
   restart: "./restart/main.js",
   large: "./large/main.js",
   replace: "./replace/main.js",
+  backup: "./backup/main.js",
   expiry: "./expiry/main.js",
   log: "./log.js",
   store: "./store.js",

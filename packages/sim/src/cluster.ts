@@ -103,9 +103,9 @@ export class Cluster {
   /** Records when a node registers a blocked client with the leader, which determines the order of service. */
   #withKeyWaits(watcher: NodeWatcher): NodeWatcher {
     const onRead = watcher.onRead.bind(watcher);
-    watcher.onRead = (slot, what) => {
+    watcher.onRead = (slot, what, shard) => {
       if (what === KEY_WAIT.name) this.recorder.addKeyWait(slot);
-      return onRead(slot, what);
+      return onRead(slot, what, shard);
     };
     return watcher;
   }

@@ -9,6 +9,7 @@ import {
   RowContext,
   ShardKeyHistory,
 } from "sherd/core/execution/state-machine";
+import { PinnedSnapshots } from "sherd/core/replication/replica";
 import type { RowHead } from "sherd/core/storage/store";
 import { replaceMethods, type Sabotage } from "../node/index.ts";
 import type { Bug } from "./bug.ts";
@@ -67,9 +68,38 @@ function confirmationsIgnored(): Sabotage {
   };
 }
 
+/** The time after which the late flush begins, as if a long one had been running. */
+const FLUSH_DELAY_MS = 150;
+
+/** The replica goes on applying entries until the flush that captures its rows begins. */
+function pinnedLate(): Sabotage {
+  return {
+    ...patched(PinnedSnapshots, ({ follow }) => ({
+      follow(step, stateMachine) {
+        follow.call(this, step, stateMachine);
+        this.awaitsFlush = false;
+      },
+    })),
+    store: (store, { world, process }) =>
+      replaceMethods(store, {
+        pinRows: (keyspace, done) =>
+          world.after(FLUSH_DELAY_MS, () =>
+            process.run(() => store.keyspaces.includes(keyspace) && store.pinRows(keyspace, done)),
+          ),
+      }),
+  };
+}
+
 const MIXED = { profile: "transactions", commandNames: ["multi", "set"], startsNew: true } as const;
 
 export const crossShardBugs: readonly Bug[] = [
+  {
+    name: "export-pins-late",
+    what: "a replica goes on applying entries before the flush for a cluster snapshot has begun",
+    make: pinnedLate,
+    ...MIXED,
+    foundBySeed: 1n,
+  },
   {
     name: "coordinator-reuses-ids",
     what: "a commit record does not store the counter of value ids, so the next coordinator gives values the pages of others",

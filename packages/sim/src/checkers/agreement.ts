@@ -206,9 +206,10 @@ class Watcher implements NodeWatcher {
     this.#agreement.rounds.confirmed(group, `${this.#name} ${context}`);
   }
 
-  onRead(slot: Slot, what: string): () => void {
+  onRead(slot: Slot, what: string, shard?: GroupId): () => void {
     const came = this.#agreement.rounds.came();
-    return () => this.#agreement.rounds.answered(this.#agreement.handovers.ownersOf(slot), came, what, this.#name);
+    const groups = (): readonly GroupId[] => (shard === undefined ? this.#agreement.handovers.ownersOf(slot) : [shard]);
+    return () => this.#agreement.rounds.answered(groups(), came, what, this.#name);
   }
 
   onSent(message: Uint8Array, request: bigint | undefined): void {

@@ -9,6 +9,8 @@ import {
   Opcode,
   PREPARE_CODEC,
   type ShardChanges,
+  SNAPSHOT_STEP_CODEC,
+  SnapshotAction,
 } from "sherd/core/execution/state-machine";
 import { type Place, type RowChange, storedRow } from "../node/index.ts";
 import { Violation } from "../world/index.ts";
@@ -46,6 +48,8 @@ export class TwoPhaseModel {
     if (opcode === Opcode.finish) return this.#finish(group, bytes);
     if (opcode === Opcode.decide) this.#decide(term, bytes);
     if (opcode === Opcode.lock) this.#join(group, LOCK_CODEC.decode(bytes).batch);
+    const step = opcode === Opcode.snapshot ? SNAPSHOT_STEP_CODEC.decode(bytes) : undefined;
+    if (step?.action === SnapshotAction.take) this.#join(group, step.id);
     if (opcode !== Opcode.prepare && opcode !== Opcode.prepareGrowing) return undefined;
     const prepare = PREPARE_CODEC.decode(bytes.slice());
     const { prepared, finished } = this.#join(group, prepare.batch);

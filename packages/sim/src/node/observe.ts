@@ -266,7 +266,7 @@ export function observeReads(node: Node, watcher: NodeWatcher): Node {
   return replaceMethods(node, {
     execute(request) {
       if (request.stale || request.spec.flags.includes("write")) return node.execute(request);
-      const answered = watcher.onRead(request.slot, request.spec.name);
+      const answered = watcher.onRead(request.slot, request.spec.name, request.shard);
       node.execute(
         replaceMethods(request, {
           complete(reply) {

@@ -43,7 +43,7 @@ export interface NodeWatcher extends RaftWatcher {
     changes: readonly RowChange[],
   ): void;
   /** A linearizable read has arrived. The caller must call the returned function when the read is served. */
-  onRead(slot: Slot, what: string): () => void;
+  onRead(slot: Slot, what: string, shard?: GroupId): () => void;
   /** A message is sent to another node. `request` is its request id, if it expects a reply. */
   onSent(message: Uint8Array, request: bigint | undefined): void;
   onIterationEnd(node: Node): void;

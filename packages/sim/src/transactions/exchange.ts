@@ -43,7 +43,13 @@ export type Result =
 
 export const multi = (commands: readonly Argv[]): Request => [["multi"], ...commands, ["exec"]];
 
-const UNAVAILABLE: ReadonlySet<string> = new Set(["CLUSTERDOWN", "TRYAGAIN", "MISCONF", "LOADING", "INDETERMINATE"]);
+export const UNAVAILABLE: ReadonlySet<string> = new Set([
+  "CLUSTERDOWN",
+  "TRYAGAIN",
+  "MISCONF",
+  "LOADING",
+  "INDETERMINATE",
+]);
 const REJECTED = /^(NOSCRIPT|SESSION)/;
 
 /** Sends the requests as one pipeline, and returns one result for each. */

@@ -1,6 +1,6 @@
 /**
  * The workloads over keys of several shards, which the simulator and the chaos test share: list-append, a bank, keys
- * that expire together, and function libraries that come and go. Single-shard commands use the same keys.
+ * that expire together, function libraries that come and go, and snapshots. Single-shard commands use the same keys.
  *
  * Invariants
  * - A client is a generator that yields pipelines and is resumed with their replies, so it needs no I/O and no clock.

@@ -4,6 +4,7 @@ import { BANK_DATABASES, Bank } from "./bank.ts";
 import { Deployments } from "./deployments.ts";
 import type { Program, WorkloadOptions } from "./exchange.ts";
 import { expiringPair } from "./expiring-pairs.ts";
+import { Exports } from "./exports.ts";
 import { ListAppend, type Session } from "./list-append.ts";
 
 const LIST_DATABASE = 11;
@@ -30,6 +31,8 @@ const setupOf = (database: number, isOrdered = false): Argv[] => [
 /** The clients of all multi-key workloads. They use the databases 11 to 13, which nobody else may change. */
 export class TransactionWorkloads {
   readonly clients: readonly TransactionClient[];
+  /** Its replies are binary, so it needs connections that give one character for each byte. */
+  readonly exporter: TransactionClient;
   readonly #lists: ListAppend;
   readonly #bank: Bank;
 
@@ -48,6 +51,8 @@ export class TransactionWorkloads {
     const deployments = new Deployments(options);
     this.#lists = lists;
     this.#bank = bank;
+    const exports = new Exports(options, LIST_DATABASE);
+    this.exporter = client("exports", setupOf(LIST_DATABASE), (_name, own) => exports.next(own));
     this.clients = [
       ...Array.from({ length: LIST_CLIENTS }, (_, at) =>
         client(`lists-${at + 1}`, setupOf(LIST_DATABASE, at === 0), (name, own) =>

@@ -37,7 +37,7 @@ export class TransactionClients {
       isCalm: options.isCalm,
       ...(options.isLimited && { overLimits: OVER_LIMITS }),
     });
-    this.#runners = this.#workloads.clients.map((client) => this.#runnerOf(client));
+    this.#runners = [...this.#workloads.clients, this.#workloads.exporter].map((client) => this.#runnerOf(client));
   }
 
   #runnerOf(client: TransactionClient): ProgramRunner {

@@ -1,7 +1,9 @@
-import { mkdtempSync, readdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
+import { spawnSync } from "node:child_process";
+import { mkdtempSync, readdirSync, readFileSync, rmSync, statSync, symlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { beforeEach, expect, onTestFinished, test } from "vitest";
+import { beforeEach, expect, onTestFinished, test, vi } from "vitest";
+import { COMPRESSIONS, compressionOfContent } from "./compression.ts";
 import { digestOf } from "./digest.ts";
 import { checkExport, readExport } from "./read-file.ts";
 import type { DataRecord } from "./record.ts";
@@ -44,7 +46,7 @@ async function read(from = path): Promise<Read> {
     keys.push(...some.map(({ key }) => Buffer.from(key).toString()));
     return Promise.resolve();
   };
-  const error = await readExport(from, { take, takeScripts: ignore, onChecked: (count) => checked.push(count) }).then(
+  const error = await readExport(from, { take, takeExtras: ignore, onChecked: (count) => checked.push(count) }).then(
     () => undefined,
     (reason: Error) => reason.message,
   );
@@ -151,7 +153,7 @@ test("large values are written as chunks that stay together, in a section that o
   const digests: Record<string, string> = {};
   await readExport(path, {
     onChecked: () => {},
-    takeScripts: ignore,
+    takeExtras: ignore,
     async take(some) {
       for (const { key, value } of some) digests[key.toString()] = digestOf(value, 0);
     },
@@ -200,4 +202,45 @@ test("an incomplete export names its keys and replaces only another incomplete e
 test("an export of sherd 0.2.0 that only counts its missing keys is recognized as incomplete", async () => {
   writeFileSync(path, '{"format":"sherd-export","version":1}\n{"keys":0,"leftOut":{"list over 8388608 bytes":2}}\n');
   expect(describeLeftOut((await checkExport(path)).leftOut)).toBe("left out: 2 keys (list over 8388608 bytes)\n");
+});
+
+const installed = Object.entries(COMPRESSIONS).filter(
+  ([method]) => method === "gzip" || spawnSync(method, ["--help"]).error === undefined,
+);
+
+test.each(installed)("%s is chosen by the name, and recognized by the content", async (method, { suffix }) => {
+  const keys = Array.from({ length: 300 }, (_, at) => `key-${at}`);
+  await write(path + suffix, ...keys);
+  const packed = readFileSync(path + suffix);
+  expect(compressionOfContent(packed)).toBe(method);
+  writeFileSync(path, packed);
+  expect(await read()).toEqual({ keys, checked: [keys.length], error: undefined });
+  writeFileSync(path, packed.subarray(0, -6));
+  const error = expect.stringContaining(`SHERD_EXPORT_CUT: ${path}: its ${method} data is corrupt`) as string;
+  expect(await read()).toEqual({ keys: [], checked: [], error });
+});
+
+test("a missing compression program is named, and leaves no file", async () => {
+  vi.stubEnv("PATH", directory);
+  onTestFinished(() => void vi.unstubAllEnvs());
+  await expect(write(`${path}.zst`, "a")).rejects.toThrow("The program zstd cannot be run");
+  expect(readdirSync(directory)).toEqual([]);
+});
+
+test.runIf(process.platform === "linux")("a full disk ends a compressed export", async () => {
+  const fill = async (sink: { take(some: DataRecord[]): Promise<void> }): Promise<void> => {
+    for (let at = 0; ; at += 1) await sink.take(records(...Array.from({ length: 99 }, (_, n) => `${at * 7919 + n}`)));
+  };
+  await expect(writeExport("/dev/full", fill, { compression: "gzip" })).rejects.toThrow("ENOSPC");
+});
+
+test("users and functions travel in a private file, whose truncation between sections is noticed", async () => {
+  const extras = { scripts: [], functions: [Buffer.from("#!lua name=f")], users: ["user z\xff on nopass"] };
+  await writeExport(path, (sink) => sink.take(records("a")), { extras });
+  expect(statSync(path).mode & 0o077).toBe(0);
+  const found: unknown[] = [];
+  await readExport(path, { take: ignore, onChecked() {}, takeExtras: async (some) => void found.push(some) });
+  expect(found).toEqual([extras]);
+  writeFileSync(path, `${readFileSync(path, "utf8").split("\n").slice(0, 3).join("\n")}\n`);
+  expect((await read()).error).toContain("SHERD_EXPORT_CUT");
 });

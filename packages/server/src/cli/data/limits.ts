@@ -56,6 +56,22 @@ export const READ_ATTEMPTS_MAX = 6;
 /** Attempts to get one pipeline between WATCH and EXEC without a write to its key. Each takes one round trip. */
 export const WATCH_ATTEMPTS_MAX = 100;
 
+// --- reading a snapshot
+/** Shards that are read at a time. More would take time from the nodes' clients, and this process has only one thread. */
+export const SHARDS_AT_ONCE_MAX = 2;
+/** Values with pages that are read at a time from one shard, so that one request serves many small ones. */
+export const PAGED_VALUES_AT_ONCE_MAX = 128;
+/** A value that needs more pages than this counts as large, and only a few of those are read at a time. */
+export const SMALL_PAGED_BYTES_MAX: number = 64 * KIB;
+/** The leaves of one value that are requested together. They take at most CHUNK_BYTES. */
+export const LEAVES_AT_ONCE_MAX = 256;
+/** The interval at which a snapshot's lease of 5 minutes is renewed. */
+export const SNAPSHOT_RENEWAL_MS = 30_000;
+/** The time for releasing a snapshot. If that fails, its lease ends it. */
+export const SNAPSHOT_CLOSE_MS = 2_000;
+/** An export starts again if its snapshot is lost, up to this many attempts in all. */
+export const SNAPSHOT_ATTEMPTS_MAX = 3;
+
 // --- writing
 /** Members that one script stores. Each may touch another page of the value, and sherd limits the work of a script. */
 export const STEP_MEMBERS_MAX = 1_000;

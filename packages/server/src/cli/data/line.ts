@@ -27,7 +27,7 @@ export const VERSION = {
   plain: 1,
   /** Adds other databases, and scripts. */
   databases: 2,
-  /** Adds values in chunks, and the names of keys that were left out. */
+  /** Adds values in chunks, the names of keys that were left out, function libraries and users. */
   chunks: 3,
 } as const;
 
@@ -53,20 +53,39 @@ export type Line =
   /** Only the type on the key's line tells how to read the items. */
   | { readonly kind: "chunk"; readonly number: unknown; readonly itemsAs: (type: ValueType) => Chunk }
   | { readonly kind: "left-out"; readonly key: LeftOutKey }
-  | { readonly kind: "script"; readonly text: Uint8Array }
-  | { readonly kind: "footer"; readonly keys: number; readonly leftOut: ReadonlyMap<string, number> };
+  | { readonly kind: "script" | "function"; readonly text: Uint8Array }
+  | { readonly kind: "user"; readonly text: string }
+  | {
+      readonly kind: "footer";
+      readonly keys: number;
+      readonly leftOut: ReadonlyMap<string, number>;
+      readonly continues: boolean;
+    };
 
 const lineOf = (fields: Fields): string => `${JSON.stringify(fields)}\n`;
 
-export const headerLine = (version: number, database: number, startedAt: Date): string =>
-  lineOf({ format: FORMAT, version, ...(version > VERSION.plain && { database }), startedAt: startedAt.toISOString() });
+export const headerLine = (version: number, database: number, startedAt: Date, snapshotAtMs?: number): string =>
+  lineOf({
+    format: FORMAT,
+    version,
+    ...(version > VERSION.plain && { database }),
+    startedAt: startedAt.toISOString(),
+    ...(snapshotAtMs !== undefined && { snapshotAt: new Date(snapshotAtMs).toISOString() }),
+  });
 
-export function footerLine(keys: number, leftOut: LeftOut): string {
+/** `continues` announces another section, which reveals a file that is truncated between two sections. */
+export function footerLine(keys: number, leftOut: LeftOut, continues = false): string {
   const counts = [...leftOut.byReason].map(([reason, { count }]) => [reason, count]);
-  return lineOf({ keys, ...(counts.length > 0 && { leftOut: Object.fromEntries(counts) }) });
+  return lineOf({
+    keys,
+    ...(counts.length > 0 && { leftOut: Object.fromEntries(counts) }),
+    ...(continues && { continues }),
+  });
 }
 
 export const scriptLine = (text: Uint8Array): string => lineOf({ script: encodeBytes(text) });
+export const functionLine = (code: Uint8Array): string => lineOf({ function: encodeBytes(code) });
+export const userLine = (rules: string): string => lineOf({ user: encodeBytes(Buffer.from(rules, "latin1")) });
 
 /** A key that is too long is named by its beginning. */
 export const leftOutLine = ({ key, database, reason }: LeftOutKey): string =>
@@ -114,8 +133,13 @@ export function parseLine(text: string): Line {
     return { kind: "chunk", number: fields["chunk"], itemsAs: (type) => decodeItems(type, fields) };
   if ("leftOutKey" in fields) return parseLeftOut(fields);
   if ("script" in fields) return { kind: "script", text: decodeBytes(fields["script"], VALUE_BYTES_MAX, '"script"') };
+  if ("function" in fields)
+    return { kind: "function", text: decodeBytes(fields["function"], VALUE_BYTES_MAX, '"function"') };
+  if ("user" in fields) return parseUser(fields);
   if ("keys" in fields) return parseFooter(fields);
-  throw new InvalidLine('it has none of "format", "key", "chunk", "leftOutKey", "script" and "keys"');
+  throw new InvalidLine(
+    'it has none of "format", "key", "chunk", "leftOutKey", "script", "function", "user" and "keys"',
+  );
 }
 
 const isObject = (value: unknown): value is Fields =>
@@ -135,12 +159,24 @@ function parseHeader({ format, version, database = 0 }: Fields): Line {
   return { kind: "header", database };
 }
 
-function parseFooter({ keys, leftOut = {} }: Fields): Line {
+function parseUser({ user }: Fields): Line {
+  const text = decodeBytes(user, VALUE_BYTES_MAX, '"user"').toString("latin1");
+  if (!/^user [^ ]+ /.test(text))
+    throw new InvalidLine('"user" must be a line of ACL LIST, such as "user NAME on ..."');
+  return { kind: "user", text };
+}
+
+function parseFooter({ keys, leftOut = {}, continues }: Fields): Line {
   if (!isCount(keys)) throw new InvalidLine(`"keys" is ${quoted(keys)}, but must be a whole number`);
   if (!isObject(leftOut) || !Object.values(leftOut).every(isCount)) {
     throw new InvalidLine(`"leftOut" is ${quoted(leftOut)}, but must map reasons to numbers of keys`);
   }
-  return { kind: "footer", keys, leftOut: new Map(Object.entries(leftOut as Record<string, number>)) };
+  return {
+    kind: "footer",
+    keys,
+    leftOut: new Map(Object.entries(leftOut as Record<string, number>)),
+    continues: continues === true,
+  };
 }
 
 function parseLeftOut({ leftOutKey, database, reason }: Fields): Line {

@@ -1,6 +1,6 @@
-import { createReadStream, statSync } from "node:fs";
 import { SherdError } from "../../core/base/index.ts";
-import { namingFile, STANDARD } from "./file-errors.ts";
+import type { Extras } from "./extras.ts";
+import { type Input, openInput } from "./input.ts";
 import { InvalidLine } from "./json-bytes.ts";
 import { type KeyLine, type Line, parseLine } from "./line.ts";
 import { linesOf } from "./lines.ts";
@@ -12,7 +12,7 @@ export interface ExportHandlers {
   onChecked(keys: number): void;
   /** The handler disposes of the values. */
   take(records: readonly DataRecord[]): Promise<void>;
-  takeScripts(texts: readonly Uint8Array[]): Promise<void>;
+  takeExtras(extras: Partial<Extras>): Promise<void>;
 }
 
 export interface ExportSummary {
@@ -21,17 +21,27 @@ export interface ExportSummary {
   readonly leftOut: LeftOut;
 }
 
+/** Reads an input to its end. Without handlers it only validates. */
+type FormatReader = (input: Input, handlers: ExportHandlers | undefined) => Promise<ExportSummary>;
+
+/** Chooses the format by the input's first bytes. */
+const readerOf =
+  (_input: Input): FormatReader =>
+  (input, handlers) =>
+    readLines(input.open(), input.name, handlers);
+
 /** Validates a file without delivering anything. */
-export const checkExport = (path: string): Promise<ExportSummary> =>
-  namingFile(path, () => readLines(createReadStream(path), path, undefined));
+export async function checkExport(path: string): Promise<ExportSummary> {
+  const input = await openInput(path);
+  return readerOf(input)(input, undefined);
+}
 
 /** Delivers the contents of an export. A regular file is validated first; a pipe can be read only once. */
-export function readExport(path: string, handlers: ExportHandlers): Promise<ExportSummary> {
-  if (path === STANDARD) return readLines(process.stdin, "standard input", handlers);
-  return namingFile(path, async () => {
-    if (statSync(path).isFile()) handlers.onChecked((await checkExport(path)).keys);
-    return readLines(createReadStream(path), path, handlers);
-  });
+export async function readExport(path: string, handlers: ExportHandlers): Promise<ExportSummary> {
+  const input = await openInput(path);
+  const read = readerOf(input);
+  if (input.isRepeatable) handlers.onChecked((await read(input, undefined)).keys);
+  return read(input, handlers);
 }
 
 async function readLines(
@@ -49,14 +59,15 @@ async function readLines(
       } catch (error) {
         if (!(error instanceof InvalidLine)) throw error;
         // An unfinished last line is reported as truncation below.
-        if (cut !== true || !parser.isInSection)
+        if (cut !== true || !(parser.isInSection || parser.expectsSection))
           throw new SherdError("SHERD_EXPORT_LINE", `${name}:${number}: ${error.message}.`);
       }
     }
     if (parser.records.length > 0) await handlers?.take(parser.records.splice(0));
-    if (parser.scripts.length > 0) await handlers?.takeScripts(parser.scripts.splice(0));
+    const extras = parser.takeExtras();
+    if (extras !== undefined) await handlers?.takeExtras(extras);
   }
-  if (last > 0 && !parser.isInSection) return { keys: parser.keys, leftOut: parser.leftOut };
+  if (last > 0 && !parser.isInSection && !parser.expectsSection) return { keys: parser.keys, leftOut: parser.leftOut };
   const where = last === 0 ? "it is empty" : `it ends at line ${last}, after ${parser.keys} keys`;
   throw new SherdError("SHERD_EXPORT_CUT", `${name}: ${where}.`);
 }
@@ -76,10 +87,12 @@ class SectionParser {
   /** Complete keys in all sections so far. */
   keys = 0;
   isInSection = false;
+  /** The last footer has announced another section. */
+  expectsSection = false;
   readonly leftOut: LeftOut = new LeftOut();
   /** What has been assembled and not taken yet. */
   readonly records: DataRecord[] = [];
-  readonly scripts: Uint8Array[] = [];
+  #extras: { scripts: Uint8Array[]; functions: Uint8Array[]; users: string[] } | undefined;
   readonly #assembles: boolean;
   #database = 0;
   #keysBeforeSection = 0;
@@ -104,11 +117,22 @@ class SectionParser {
         this.leftOut.add(line.key);
         return this.#namedInSection.add(line.key);
       case "script":
-        if (this.#assembles) this.scripts.push(line.text);
+      case "function":
+      case "user":
+        this.#extras ??= { scripts: [], functions: [], users: [] };
+        if (line.kind === "user") this.#extras.users.push(line.text);
+        else this.#extras[`${line.kind}s`].push(line.text);
         return;
       case "footer":
+        this.expectsSection = line.continues;
         return this.#endSection(line.keys, line.leftOut);
     }
+  }
+
+  takeExtras(): Extras | undefined {
+    const extras = this.#extras;
+    this.#extras = undefined;
+    return extras;
   }
 
   #beginSection(database: number): void {

@@ -30,6 +30,9 @@ export function describeScripts({ texts, refusal }: StoredScripts): string {
   return texts.length === 0 ? "" : `with ${count(texts.length)} ${texts.length === 1 ? "script" : "scripts"}\n`;
 }
 
+export const describeUsers = (users: number): string =>
+  users === 0 ? "" : `with ${count(users)} ${users === 1 ? "user" : "users"}\n`;
+
 /** One line for each outcome other than being stored. */
 export function describeWritten({ existing, expired, differing, leftOut }: Written): string {
   let text = "";

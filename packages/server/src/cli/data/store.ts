@@ -117,15 +117,32 @@ export class Store {
     return range?.leader ?? this.address;
   }
 
-  /**
-   * Runs `body` with a connection of its own, which never reconnects: WATCH and Redis' cursors would not survive that.
-   */
-  async withConnection<T>({ host, port }: Address, body: (connection: RespConnection) => Promise<T>): Promise<T> {
-    const connection = this.#adopt(new RespConnection({ ...connectionOptions(this.address), host, port }));
+  /** Like `call`, but it does not wait for a store that is unavailable. */
+  callOnce(key: Uint8Array, command: Command): Promise<RespValue> {
+    return this.#connections.call(key, command);
+  }
+
+  /** Repeats an idempotent request while its reply or its error shows that the store is unavailable. */
+  retry<T>(send: () => Promise<T>): Promise<T> {
+    return this.#retrier.run(send);
+  }
+
+  /** Opens a connection that never reconnects. The caller destroys it, or else the store does. */
+  connect({ host, port }: Address, onClosed?: () => void): RespConnection {
+    const forget = (): void => {
+      this.#dependents.delete(connection);
+      onClosed?.();
+    };
+    const connection = new RespConnection({ ...connectionOptions(this.address), host, port, onClosed: forget });
+    return this.#adopt(connection);
+  }
+
+  /** Runs `body` with a connection of its own. WATCH and Redis' cursors would not survive a reconnection. */
+  async withConnection<T>(address: Address, body: (connection: RespConnection) => Promise<T>): Promise<T> {
+    const connection = this.connect(address);
     try {
       return await body(connection);
     } finally {
-      this.#dependents.delete(connection);
       connection.destroy();
     }
   }

@@ -1,19 +1,20 @@
 import { createWriteStream, existsSync, realpathSync, rmSync, statSync } from "node:fs";
+import type { Writable } from "node:stream";
 import { finished } from "node:stream/promises";
 import { SherdError } from "../../core/base/index.ts";
 import { renameDurably, TEMP_SUFFIX } from "../../daemon/durable-file.ts";
-import { Budget } from "./budget.ts";
+import { type Compression, compressionOfName, compressor } from "./compression.ts";
+import { type Extras, NO_EXTRAS } from "./extras.ts";
 import { fileError, namingFile, STANDARD } from "./file-errors.ts";
-import { UNSPOOLED_BYTES_MAX } from "./limits.ts";
-import { chunkedLines, footerLine, headerLine, leftOutLine, recordLine, scriptLine, VERSION } from "./line.ts";
 import { checkExport } from "./read-file.ts";
-import { type DataRecord, LeftOut, type LeftOutKey, type Sink } from "./record.ts";
-import { ChunkedValue, disposeValue } from "./value.ts";
+import type { LeftOut, Sink } from "./record.ts";
+import { writeLines } from "./write-lines.ts";
 
-const INCOMPLETE = ".incomplete";
+export const INCOMPLETE = ".incomplete";
 
-type WriteText = (text: string) => Promise<void>;
-type Fill = (sink: Sink) => Promise<void>;
+/** Writes keep their order. Each resolves when its bytes have been passed on. */
+export type WriteBytes = (bytes: string | Uint8Array) => Promise<void>;
+export type Fill = (sink: Sink) => Promise<void>;
 
 export interface WrittenExport {
   readonly keys: number;
@@ -22,21 +23,41 @@ export interface WrittenExport {
   readonly divertedTo?: string;
 }
 
+/** Writes the bytes of a whole export, with the keys that `fill` gives to its sink. */
+export type ExportFormat = (write: WriteBytes, fill: Fill, extras: Extras) => Promise<WrittenExport>;
+
+export interface ExportFileOptions {
+  readonly extras?: Extras;
+  /** The default is JSON lines. */
+  readonly format?: ExportFormat | undefined;
+  /** By default, the end of the file's name decides. */
+  readonly compression?: Compression | "none" | undefined;
+  /** Only the owner may read the file. That always holds for one with users, which has the hashes of their passwords. */
+  readonly isPrivate?: boolean;
+  /** Sees the bytes that go into the file. */
+  readonly onBytes?: (bytes: string | Uint8Array) => void;
+}
+
+/** Whether an export to this path is written under a temporary name, so that it can be started again. */
+export const isReplaceable = (path: string): boolean =>
+  path !== STANDARD && statSync(path, { throwIfNoEntry: false })?.isFile() !== false;
+
 /**
  * Writes an export of what `fill` gives to the sink. A file is written under a temporary name and renamed when it is
  * finished and synced. An export that lacks keys replaces only another export that lacks keys.
  */
-export function writeExport(path: string, fill: Fill, scripts: readonly Uint8Array[] = []): Promise<WrittenExport> {
-  if (path === STANDARD) return writeSections(writerTo(process.stdout, "standard output"), fill, scripts);
+export function writeExport(path: string, fill: Fill, options: ExportFileOptions = {}): Promise<WrittenExport> {
+  if (path === STANDARD) return writeTo(process.stdout, "standard output", fill, options);
   return namingFile(path, async () => {
-    const stats = statSync(path, { throwIfNoEntry: false });
     // A device or a pipe cannot be replaced. Of a symbolic link, the target is replaced.
-    const isFile = stats === undefined || stats.isFile();
-    const target = stats?.isFile() === true ? realpathSync(path) : path;
+    const isFile = isReplaceable(path);
+    const target = isFile && existsSync(path) ? realpathSync(path) : path;
     const temporary = isFile ? `${target}.${process.pid}${TEMP_SUFFIX}` : target;
-    const output = createWriteStream(temporary, { flush: isFile });
+    const isPrivate = options.isPrivate === true || (options.extras?.users.length ?? 0) > 0;
+    const output = createWriteStream(temporary, { flush: isFile, mode: isPrivate ? 0o600 : 0o666 });
     try {
-      const written = await writeSections(writerTo(output, path), fill, scripts);
+      const compression = options.compression ?? compressionOfName(path);
+      const written = await writeTo(output, path, fill, { ...options, compression });
       output.end();
       await finished(output);
       if (!isFile) return written;
@@ -45,7 +66,10 @@ export function writeExport(path: string, fill: Fill, scripts: readonly Uint8Arr
       return isDiverted ? { ...written, divertedTo: target + INCOMPLETE } : written;
     } catch (error) {
       output.destroy();
-      if (isFile) rmSync(temporary, { force: true });
+      if (!isFile) throw error;
+      // The file may not even have been created yet.
+      if (!output.closed) await new Promise<void>((resolve) => output.once("close", resolve));
+      rmSync(temporary, { force: true });
       throw error;
     }
   });
@@ -61,80 +85,53 @@ async function isIncomplete(path: string): Promise<boolean> {
   }
 }
 
-function writerTo(output: NodeJS.WritableStream, name: string): WriteText {
+async function writeTo(output: Writable, name: string, fill: Fill, options: ExportFileOptions): Promise<WrittenExport> {
+  const { extras = NO_EXTRAS, format = writeLines, compression = "none", onBytes } = options;
+  const toOutput = writerTo(output, name);
+  const write: WriteBytes = (bytes) => {
+    onBytes?.(bytes);
+    return toOutput(bytes);
+  };
+  if (compression === "none") return format(write, fill, extras);
+  const packer = compressor(compression);
+  const toPacker = writerTo(packer, name);
+  const drain = async (): Promise<void> => {
+    for await (const bytes of packer) await write(bytes as Buffer);
+  };
+  // If the output fails, the packer is destroyed and may leave a write unanswered.
+  const rejecters = new Set<(error: unknown) => void>();
+  let failure: SherdError | undefined;
+  const drained = drain().catch((error: unknown) => {
+    failure = namedError(name, error);
+    for (const reject of rejecters) reject(failure);
+  });
+  const pack: WriteBytes = (bytes) =>
+    new Promise((resolve, reject) => {
+      if (failure !== undefined) return reject(failure);
+      rejecters.add(reject);
+      void toPacker(bytes)
+        .then(resolve, reject)
+        .finally(() => rejecters.delete(reject));
+    });
+  try {
+    const written = await format(pack, fill, extras);
+    packer.end();
+    await drained;
+    if (failure !== undefined) throw failure;
+    return written;
+  } finally {
+    packer.destroy();
+  }
+}
+
+const namedError = (name: string, error: unknown): SherdError =>
+  error instanceof SherdError ? error : fileError(name, error);
+
+function writerTo(output: Writable, name: string): WriteBytes {
   // Each write receives its own error. Without a listener, the stream's error event would also end the process.
   output.on("error", () => {});
-  return (text) =>
+  return (bytes) =>
     new Promise((resolve, reject) => {
-      output.write(text, (error) => (error ? reject(fileError(name, error)) : resolve()));
+      output.write(bytes, (error) => (error ? reject(namedError(name, output.errored ?? error)) : resolve()));
     });
-}
-
-async function writeSections(write: WriteText, fill: Fill, scripts: readonly Uint8Array[]): Promise<WrittenExport> {
-  const sections = new SectionWriter(write);
-  await sections.begin();
-  await fill(sections);
-  await sections.end(scripts);
-  return { keys: sections.keys, leftOut: sections.leftOut };
-}
-
-/** Writes lines, and starts a new section when a line needs another database or a higher version. */
-class SectionWriter implements Sink {
-  keys = 0;
-  readonly leftOut: LeftOut = new LeftOut();
-  readonly #write: WriteText;
-  /** Keeps the lines of a chunked value together. */
-  readonly #mutex: Budget = new Budget(1);
-  #section = { version: VERSION.plain as number, database: 0, keys: 0, leftOut: new LeftOut() };
-
-  constructor(write: WriteText) {
-    this.#write = write;
-  }
-
-  begin(): Promise<void> {
-    return this.#write(headerLine(VERSION.plain, 0, new Date()));
-  }
-
-  async take(records: readonly DataRecord[]): Promise<void> {
-    let written = Promise.resolve();
-    await this.#mutex.run(1, async () => {
-      let text = "";
-      for (const record of records) {
-        const { value, database } = record;
-        if (value instanceof ChunkedValue && value.cost > UNSPOOLED_BYTES_MAX) {
-          await this.#write(text + this.#enter(VERSION.chunks, database));
-          text = "";
-          for (const line of chunkedLines(record, value)) await this.#write(line);
-        } else text += this.#enter(database === 0 ? VERSION.plain : VERSION.databases, database) + recordLine(record);
-        disposeValue(value);
-        this.#section.keys += 1;
-        this.keys += 1;
-      }
-      // The stream keeps the order, so the next batch need not wait for this write.
-      written = this.#write(text);
-    });
-    await written;
-  }
-
-  leaveOut(key: LeftOutKey): Promise<void> {
-    return this.#mutex.run(1, () => {
-      const text = this.#enter(VERSION.chunks, this.#section.database) + leftOutLine(key);
-      this.#section.leftOut.add(key);
-      this.leftOut.add(key);
-      return this.#write(text);
-    });
-  }
-
-  async end(scripts: readonly Uint8Array[]): Promise<void> {
-    for (const text of scripts) await this.#write(this.#enter(VERSION.databases, 0) + scriptLine(text));
-    await this.#write(footerLine(this.#section.keys, this.#section.leftOut));
-  }
-
-  /** The lines that must precede a line of this version and database. */
-  #enter(version: number, database: number): string {
-    const current = this.#section;
-    if (current.version >= version && current.database === database) return "";
-    this.#section = { version, database, keys: 0, leftOut: new LeftOut() };
-    return footerLine(current.keys, current.leftOut) + headerLine(version, database, new Date());
-  }
 }

@@ -95,6 +95,10 @@ export const errorCatalogue = {
     "The input is not an export, or was modified. From a file, nothing was imported. From standard input, the keys before this line were imported (docs/run/data.md).",
   SHERD_EXPORT_CUT:
     "The export is incomplete: it was interrupted, or the file was truncated. From a file, nothing was imported. From standard input, the keys received so far were imported (docs/run/data.md).",
+  SHERD_SNAPSHOT_LOST:
+    "The replicas of a shard have restarted or were replaced during the export, or it stood still for 5 minutes. Run the command again.",
+  SHERD_BACKUP_CORRUPT:
+    "The backup differs from what was written. Check the disk, and use another backup. `sherd backup --verify DIRECTORY` checks them all.",
   SHERD_INTERRUPTED: "A signal interrupted the command. Run it again.",
   SHERD_LOCAL_CLUSTER:
     "This command needs a running local cluster and its data directory. Start one with `sherd start --data DIR` and pass the same DIR.",

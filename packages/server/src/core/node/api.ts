@@ -86,6 +86,8 @@ export interface NodeApi {
   changeMembers(make: ChangeMembers, complete: (reply: Reply) => void): void;
   /** Changes settings of the cluster. Replies OK once this node's map has them; other nodes follow shortly. */
   changeSettings(settings: Partial<ClusterSettings>, complete: (reply: Reply) => void): void;
+  /** Records the time of a backup, unless a later one is known. Replies OK once this node's map has it. */
+  recordBackup(atMs: number, complete: (reply: Reply) => void): void;
   /**
    * Orders slots to be moved, and adds the shards for them, in one change of the map. Replies OK once this node's map has
    * the order. The slots then move in the background, until `map.reshard` is undefined again.

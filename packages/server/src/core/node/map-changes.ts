@@ -66,6 +66,10 @@ export class MapChanges {
     this.#memberChanges.changeSettings(settings, complete);
   }
 
+  recordBackup(atMs: number, complete: (reply: Reply) => void): void {
+    this.#memberChanges.recordBackup(atMs, complete);
+  }
+
   reshard(request: ReshardRequest, complete: ReshardCompletion): void {
     this.#memberChanges.reshard(request, (node) => node === this.#self.id || this.#deps.hints.isUp(node), complete);
   }

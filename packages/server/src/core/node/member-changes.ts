@@ -69,6 +69,9 @@ const UNKNOWN: ErrorReply = errorReply(
 const NOT_UPGRADED: ErrorReply = err(
   new SherdError("SHERD_LEVEL_NOT_YET", "The settings of the cluster need format level 3.").message,
 );
+const CANNOT_RECORD: ErrorReply = err(
+  new SherdError("SHERD_LEVEL_NOT_YET", "Recording a backup needs format level 3.").message,
+);
 const CANNOT_MOVE: ErrorReply = err(
   new SherdError("SHERD_LEVEL_NOT_YET", "Moving slots needs format level 3.").message,
 );
@@ -111,6 +114,16 @@ export class MemberChanges {
       if (fields.every((field) => settings[field] === current[field])) return OK;
       if (coordinatorOf(map) === undefined) return NOT_UPGRADED;
       return (done) => this.#proposer.proposeEdit({ expected: map.version, settings }, done);
+    };
+    this.#begin(plan, true, complete);
+  }
+
+  /** Completes like `changeSettings`. A backup that is older than the recorded one changes nothing. */
+  recordBackup(atMs: number, complete: (reply: Reply) => void): void {
+    const plan: Plan = (map) => {
+      if (coordinatorOf(map) === undefined) return CANNOT_RECORD;
+      if (atMs <= (map.lastBackupAtMs ?? 0)) return OK;
+      return (done) => this.#proposer.proposeEdit({ expected: map.version, lastBackupAtMs: atMs }, done);
     };
     this.#begin(plan, true, complete);
   }

@@ -163,6 +163,10 @@ export class Node implements NodeApi {
     this.components.mapChanges.changeSettings(settings, complete);
   }
 
+  recordBackup(atMs: number, complete: (reply: Reply) => void): void {
+    this.components.mapChanges.recordBackup(atMs, complete);
+  }
+
   reshard(request: ReshardRequest, complete: ReshardCompletion): void {
     this.components.mapChanges.reshard(request, complete);
   }

@@ -29,6 +29,14 @@ export const NODE: readonly MetricDefinition[] = [
   ),
   gauge("sherd_map_version", "Version of this node's copy of the cluster map.", ({ node }) => node.map.version),
   {
+    name: "sherd_last_backup_age_seconds",
+    type: "gauge",
+    heading: "Node",
+    help: "Age of the data in the cluster's latest backup. There is no sample until a backup has been recorded.",
+    labels: [],
+    collect: ({ node }) => (node.lastBackupAgeMs === undefined ? [] : one(node.lastBackupAgeMs / 1_000)),
+  },
+  {
     name: "sherd_peer_up",
     type: "gauge",
     heading: "Node",

@@ -95,6 +95,7 @@ export {
 } from "./request-size.ts";
 export { closeSession, once, openSession } from "./sessions.ts";
 export { isDivisible, selectedDatabase, slotFor, slotOfKey } from "./slots.ts";
+export * as stored from "./stored-values.ts";
 export { entriesReady, servesAllWaiters } from "./streams/blocking.ts";
 export {
   allCommands,

@@ -1,5 +1,6 @@
 import { assert } from "../../base/index.ts";
 import { aclCommands } from "./acl.ts";
+import { backupCommands } from "./backups.ts";
 import { bitfieldCommands } from "./bitfield.ts";
 import { bitmapCommands } from "./bitmap.ts";
 import { bitmapCountCommands } from "./bitmap-count.ts";
@@ -78,6 +79,7 @@ export const allCommands: readonly CommandSpec[] = [
   ...serverCommands,
   ...aclCommands,
   ...operationsCommands,
+  ...backupCommands,
   ...scriptingCommands,
   ...evalCommands,
   ...clusterCommands,

@@ -34,6 +34,7 @@ export {
   FAR_AHEAD,
   isSessionNumbers,
 } from "./client-sessions.ts";
+export * from "./cluster-snapshot-format.ts";
 export { COMMAND_LIMITS, type CommandLimits } from "./command-limits.ts";
 export { assembledBytesOf, CommandSplitter, decodeAssembledCommand, decodeCommandPart } from "./command-parts.ts";
 export { Databases } from "./databases.ts";
@@ -81,6 +82,7 @@ export {
   SEAL,
   SESSION_OPEN,
   SET_LEASES,
+  SNAPSHOT,
   SWAP,
   TAKE_REPLY,
   TIME,
@@ -113,6 +115,9 @@ export {
   SHARD_KEYS,
   SLOT_KEYS,
   SLOT_STATS,
+  SNAPSHOT_FLUSH,
+  SNAPSHOT_OPEN,
+  SNAPSHOT_READ,
 } from "./key-reads.ts";
 export type { KeyWatch } from "./key-watch.ts";
 export { KeylessStateMachine } from "./keyless-state-machine.ts";

@@ -54,6 +54,7 @@ export const IMPORT_ROWS_GROWING: CommandSpec = {
 };
 export const SEAL: CommandSpec = internal("slots.seal", Opcode.seal, 0, 3);
 export const SET_LEASES: CommandSpec = internal("leases.set", Opcode.leases, 0, 3);
+export const SNAPSHOT: CommandSpec = internal("snapshot.step", Opcode.snapshot, 0, 3);
 export const FETCH: CommandSpec = { ...LOCK, name: "batch.fetch", opcode: Opcode.fetch, flags: ["readonly"] };
 
 /** The argument of EXPIRE_FIELDS that follows the key. */
@@ -106,6 +107,7 @@ const TRAITS: Readonly<Record<ShardOperation, OperationTraits>> = {
   finish: withArguments(1, FINISH),
   importRows: withArguments(2, IMPORT_ROWS),
   importRowsGrowing: withArguments(2, IMPORT_ROWS_GROWING),
+  snapshot: withArguments(1, SNAPSHOT),
   seal: LEADER_ONLY,
   leases: LEADER_ONLY,
   decide: LEADER_ONLY,

@@ -19,6 +19,7 @@ import {
   type Reply,
   slotFor,
 } from "../commands/index.ts";
+import { SNAPSHOT_READ_CODEC } from "./cluster-snapshot-format.ts";
 import { TRANSFER_STEP_CODEC } from "./moves/format.ts";
 import { Opcode } from "./opcodes.ts";
 import { tryDecode } from "./two-phase/handler.ts";
@@ -55,7 +56,25 @@ export const EXPORT_ROWS: CommandSpec = read("slots.export", Opcode.exportRows);
 /** Returns the statistics (`moves/slot-stats.ts`) of the slots from the request's slot up to `encodeLastSlot`. */
 export const SLOT_STATS: CommandSpec = { ...read("slots.stats", Opcode.slotStats), level: 3 };
 
-const KEY_READS = [SLOT_STATS, EXPORT_ROWS, KEY_PAGE, SHARD_KEYS, SLOT_KEYS, RANDOM_KEY, KEY_WAIT] as const;
+/** Returns pinned rows of a cluster snapshot (`cluster-snapshot-format.ts`). */
+export const SNAPSHOT_READ: CommandSpec = { ...read("snapshot.read", Opcode.snapshotRead), level: 3 };
+/** Replies when the node has flushed its store. */
+export const SNAPSHOT_FLUSH: CommandSpec = { ...read("snapshot.flush", Opcode.snapshotFlush), level: 3 };
+/** Returns a new cluster snapshot. The coordinator answers it. The argument is a random token. */
+export const SNAPSHOT_OPEN: CommandSpec = { ...read("snapshot.open", Opcode.snapshotOpen), level: 3 };
+
+const KEY_READS = [
+  SNAPSHOT_READ,
+  SNAPSHOT_FLUSH,
+  SNAPSHOT_OPEN,
+  SLOT_STATS,
+  EXPORT_ROWS,
+  KEY_PAGE,
+  SHARD_KEYS,
+  SLOT_KEYS,
+  RANDOM_KEY,
+  KEY_WAIT,
+] as const;
 
 /** Finds one of the reads above by its opcode. */
 export const keyReadOf = (opcode: number): CommandSpec | undefined => KEY_READS.find((spec) => spec.opcode === opcode);
@@ -117,6 +136,9 @@ export function decodeKeyPageRequest(args: readonly Uint8Array[]): KeyPageReques
 /** Whether the arguments are valid for the read. */
 export function keyReadFits(spec: CommandSpec, args: readonly Uint8Array[]): boolean {
   if (spec === SLOT_STATS) return args.length === 1 && args[0]?.length === 2;
+  if (spec === SNAPSHOT_OPEN) return args.length === 1;
+  if (spec === SNAPSHOT_READ)
+    return args.length === 1 && tryDecode(SNAPSHOT_READ_CODEC, args[0] as Uint8Array) !== undefined;
   if (spec === KEY_WAIT) return keyWaitFits(args);
   if (spec === SLOT_KEYS && args.length === 1) return args[0]?.length === 2;
   if (spec === EXPORT_ROWS)

@@ -63,6 +63,8 @@ export const ShardOpcode = {
   seal: 0xff39,
   /** Allows or forbids read leases. */
   leases: 0xff50,
+  /** Locks the shard and has its replicas pin their rows for a cluster snapshot, or renews or releases the pins. */
+  snapshot: 0xff3a,
 } as const;
 
 export type ShardOperation = keyof typeof ShardOpcode;
@@ -93,12 +95,16 @@ const OtherOpcode = {
   keyWait: 0xff15,
   exportRows: 0xff16,
   slotStats: 0xff17,
+  snapshotRead: 0xff18,
+  snapshotFlush: 0xff19,
+  /** Asks the coordinator for a cluster snapshot. */
+  snapshotOpen: 0xff1a,
 } as const;
 
 export const Opcode: typeof ShardOpcode & typeof OtherOpcode = { ...ShardOpcode, ...OtherOpcode };
 
 /** Whether the opcode is one of the reads in `key-reads.ts`. They have consecutive opcodes. */
-export const isKeyRead = (opcode: number): boolean => opcode >= Opcode.keyPage && opcode <= Opcode.slotStats;
+export const isKeyRead = (opcode: number): boolean => opcode >= Opcode.keyPage && opcode <= Opcode.snapshotOpen;
 
 export const isClientCommand = (opcode: number): boolean => opcode < FIRST_INTERNAL_OPCODE;
 
@@ -107,7 +113,9 @@ export const isClientCommand = (opcode: number): boolean => opcode < FIRST_INTER
  * wait behind clients' requests, which may in turn wait for them.
  */
 export const isFromCoordinator = (opcode: number): boolean =>
-  (opcode >= Opcode.lock && opcode <= Opcode.importRowsGrowing) || opcode === Opcode.exportRows;
+  (opcode >= Opcode.lock && opcode <= Opcode.importRowsGrowing) ||
+  opcode === Opcode.exportRows ||
+  opcode === Opcode.snapshot;
 
 /**
  * Whether the opcode is a read that lists or counts the keys of a range of slots. A shard refuses such a read if it

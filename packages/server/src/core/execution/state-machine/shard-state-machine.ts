@@ -13,6 +13,7 @@ import type { FoundKey, Keyspace, RowNeed } from "../../storage/store/index.ts";
 import { type CommandSpec, NOT_RESIDENT, type Reply } from "../commands/index.ts";
 import { type ScriptDependencies, ScriptTexts, ShardScripts, StoredLibraries } from "../scripting/index.ts";
 import { AppliedState, PLACES } from "./applied.ts";
+import type { SnapshotStep } from "./cluster-snapshot-format.ts";
 import { COMMAND_LIMITS } from "./command-limits.ts";
 import { CommandRunner, type RunnableSpec } from "./command-runner.ts";
 import type { CommandState } from "./command-state.ts";
@@ -21,6 +22,7 @@ import { Databases } from "./databases.ts";
 import { type CommandView, EntryDecoder } from "./entry.ts";
 import type { CommandGuard, JobReplica, JobServices, LeaderJob, OperationHandler, ShardFeature } from "./feature.ts";
 import { ChainFeature } from "./features/chains.ts";
+import { ClusterSnapshotFeature } from "./features/cluster-snapshots.ts";
 import { databaseFeature } from "./features/databases.ts";
 import { DecisionFeature, type Decisions } from "./features/decisions.ts";
 import { expiryFeature } from "./features/expiry.ts";
@@ -61,6 +63,7 @@ interface Features {
   readonly moves: SlotMoveFeature;
   readonly staging: StagingFeature;
   readonly leases: ReadLeaseFeature;
+  readonly snapshots: ClusterSnapshotFeature;
   readonly operationOf: (opcode: number) => OperationHandler | undefined;
 }
 
@@ -80,6 +83,7 @@ function featuresOf(state: CommandState, limits: ShardLimits): Features {
   const leases = new ReadLeaseFeature(state);
   const moves = new SlotMoveFeature(state, sessions);
   const participant = new ParticipantFeature(state, sessions, moves);
+  const snapshots = new ClusterSnapshotFeature(state, participant);
   const decisions = new DecisionFeature(state, sessions);
   const scripts: ShardFeature = { operations: {}, save: ({ put, remove }) => texts.writeChanges(put, remove) };
   const functions: ShardFeature = { operations: {}, save: ({ put, remove }) => libraries.writeChanges(put, remove) };
@@ -94,11 +98,12 @@ function featuresOf(state: CommandState, limits: ShardLimits): Features {
     leases,
     moves,
     participant,
+    snapshots,
     decisions,
     scripts,
     functions,
   ] as const;
-  return { all, sessions, moves, decisions, staging, leases, operationOf: byOpcode(mergedOperations(all)) };
+  return { all, sessions, moves, decisions, staging, leases, snapshots, operationOf: byOpcode(mergedOperations(all)) };
 }
 
 /**
@@ -224,6 +229,10 @@ export class ShardStateMachine implements StateMachine {
 
   watchKeys(watch: KeyWatch | undefined): void {
     this.#state.context.watch = watch;
+  }
+
+  takeSnapshotSteps(): readonly SnapshotStep[] {
+    return this.#features.snapshots.takeSteps();
   }
 
   leaderJobs(node: JobServices, replica: JobReplica): readonly LeaderJob[] {

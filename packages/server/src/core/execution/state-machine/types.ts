@@ -5,6 +5,7 @@ import type { LargeReplyLimits } from "../admission/index.ts";
 import type { CommandSpec, NOT_RESIDENT, Reply } from "../commands/index.ts";
 import type { AppliedState } from "./applied.ts";
 import type { ClientSessionLimits } from "./client-sessions.ts";
+import type { SnapshotStep } from "./cluster-snapshot-format.ts";
 import type { CommandLimits } from "./command-limits.ts";
 import { type JobReplica, type JobServices, type LeaderJob } from "./feature.ts";
 import { type Decisions } from "./features/decisions.ts";
@@ -160,6 +161,8 @@ export interface StateMachine {
    * does.
    */
   rowsToPrefetch(entry: Entry): RowNeed[];
+  /** Call this after each entry. It returns what the entry asks of the replica's pins for cluster snapshots. */
+  takeSnapshotSteps?(): readonly SnapshotStep[];
   /** Reports written keys to `watch` from now on, instead of to the previous one. */
   watchKeys(watch: KeyWatch | undefined): void;
   /** Creates the background jobs that the replica runs for as long as it has this state machine. */

@@ -47,7 +47,7 @@ interface CollectorDependencies {
   readonly reconciler: ReplicaReconciler;
   readonly loop: EventLoop;
   readonly coordinator: Pick<Coordinator, "counts" | "transfer">;
-  readonly env: Pick<Env, "monotonicMs">;
+  readonly env: Pick<Env, "monotonicMs" | "wallMs">;
 }
 
 /** Builds the status model on demand from the node's components. Nothing here runs on the path of a request. */
@@ -98,6 +98,7 @@ export class StatusCollector {
 
   #observe(): NodeObservations {
     const { raft, log, store, map, replicas, hints, upgrade, requests, host } = this.#deps;
+    const { lastBackupAtMs } = map.current;
     const peers = [...map.current.nodes.values()].filter(({ id }) => id !== this.#self.id);
     return {
       id: this.#self.id,
@@ -120,6 +121,8 @@ export class StatusCollector {
       requests: requests.counts,
       coordinator: this.#deps.coordinator.counts,
       move: this.#moveTimer.state,
+      lastBackupAtMs,
+      lastBackupAgeMs: lastBackupAtMs === undefined ? undefined : Math.max(0, this.#deps.env.wallMs() - lastBackupAtMs),
       atomicReads: this.atomicReads,
       wal: log.stats,
       walRetainedBytes: log.retainedBytes,

@@ -52,6 +52,9 @@ export interface NodeObservations {
   readonly coordinator: Readonly<CoordinatorCounts>;
   /** Undefined unless this node coordinates a move of slots. */
   readonly move: MoveState | undefined;
+  /** The Unix time of the data in the cluster's latest backup, and its age. Undefined if none is recorded. */
+  readonly lastBackupAtMs: number | undefined;
+  readonly lastBackupAgeMs: number | undefined;
   readonly atomicReads: Readonly<AtomicReadCounts>;
   readonly wal: LogStats;
   readonly walRetainedBytes: number;

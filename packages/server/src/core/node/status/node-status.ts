@@ -20,6 +20,8 @@ export interface NodeStatus {
   readonly problems: readonly Problem[];
   /** Only the node that coordinates a move of slots has this. */
   readonly move?: MoveState;
+  /** The Unix time of the data in the cluster's latest backup, if one is recorded. */
+  readonly lastBackupAtMs?: number;
 }
 
 export function toNodeStatus(model: StatusModel): NodeStatus {
@@ -34,6 +36,7 @@ export function toNodeStatus(model: StatusModel): NodeStatus {
     numbers: statusNumbers(model),
     problems: model.problems,
     ...(model.move !== undefined && { move: model.move }),
+    ...(model.lastBackupAtMs !== undefined && { lastBackupAtMs: model.lastBackupAtMs }),
   };
 }
 

@@ -34,6 +34,8 @@ export interface MapEdit {
   readonly removeShard?: GroupId;
   /** Replaces the values of these settings, and keeps the others. */
   readonly settings?: Partial<ClusterSettings>;
+  /** Records a backup. */
+  readonly lastBackupAtMs?: number;
 }
 
 interface NewShard {
@@ -87,7 +89,7 @@ export const placeNewShard = (map: ClusterMap, isUp: (node: NodeId) => boolean):
 
 /** Returns the edited map, or the same map if the edit was based on another version or does not fit this one. */
 export function editMap(map: ClusterMap, edit: MapEdit, version: number): ClusterMap {
-  const { expected, newShard, newShards = [], settings, moved, reshard } = edit;
+  const { expected, newShard, newShards = [], settings, moved, reshard, lastBackupAtMs } = edit;
   if (moved !== undefined) {
     const changed = mayOwnSlots(map, moved) ? withMovedSlots(map, moved) : map;
     return changed === map ? map : { ...changed, version };
@@ -105,6 +107,7 @@ export function editMap(map: ClusterMap, edit: MapEdit, version: number): Cluste
   return {
     ...grown,
     version,
+    ...(lastBackupAtMs !== undefined && { lastBackupAtMs }),
     ...(reshard !== undefined && { reshard: reshard ?? undefined }),
     ...(settings !== undefined && { settings: { ...map.settings, ...settings } }),
   };
@@ -159,11 +162,13 @@ export function decodeMapEdit(bytes: Uint8Array): MapEdit | undefined {
     settings,
     moved,
     reshard,
+    lastBackupAtMs = 0,
   } = plain as Partial<Record<keyof MapEdit, unknown>>;
   if (moved !== undefined) {
     const areValid = areAssignments(moved) && (moved as OwnedSlots[]).every(({ epoch }) => Number.isSafeInteger(epoch));
     return areValid ? { moved: moved as OwnedSlots[] } : undefined;
   }
+  if (!Number.isSafeInteger(lastBackupAtMs)) return undefined;
   if (reshard !== undefined && reshard !== null && !isReshardPlan(reshard)) return undefined;
   if (!Number.isSafeInteger(expected) || (newShard !== undefined && !isNewShard(newShard))) return undefined;
   if (!Array.isArray(newShards) || !newShards.every((nodes) => isNewShard({ nodes, isCoordinator: false })))

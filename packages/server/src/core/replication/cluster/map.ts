@@ -37,6 +37,7 @@ export function encodeMap(map: ClusterMap): Uint8Array {
       lastRemoval: map.lastRemoval,
       coordinator: map.coordinator,
       settings: map.settings,
+      lastBackupAtMs: map.lastBackupAtMs,
     }),
   );
 }
@@ -86,6 +87,7 @@ export function decodeMap(bytes: Uint8Array, where: string): ClusterMap {
       firstLayout,
       reshard,
       lastRemoval: plain.lastRemoval,
+      lastBackupAtMs: plain.lastBackupAtMs,
     }),
   };
 }

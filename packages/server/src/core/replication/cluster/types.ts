@@ -169,6 +169,8 @@ export interface ClusterMap {
   readonly layout?: readonly OwnedSlots[] | undefined;
   readonly firstLayout?: readonly SlotAssignment[] | undefined;
   readonly reshard?: ReshardPlan | undefined;
+  /** The Unix time of the data in the latest backup. Undefined until one is recorded, which needs format level 3. */
+  readonly lastBackupAtMs?: number | undefined;
   /** Undefined until a shard has been removed. */
   readonly lastRemoval?: ShardRemoval | undefined;
   /** Stays the same object until the users change. Undefined if no user was ever configured. */

@@ -8,14 +8,16 @@ import {
   RowCache,
   ScriptTextCache,
 } from "../../execution/cross-shard/index.ts";
-import type { BatchId, Decisions } from "../../execution/state-machine/index.ts";
+import { type BatchId, type Decisions, SNAPSHOT_OPEN } from "../../execution/state-machine/index.ts";
 import type { Replica, Rerouted } from "../replica/index.ts";
 import { Attempt, type AttemptOutcome } from "./attempt.ts";
 import { Commit } from "./commit.ts";
 import { Mover } from "./mover.ts";
 import { Participants } from "./participants.ts";
 import { BATCH_REQUESTS_MAX, QueuedRequest, RequestQueue } from "./request-queue.ts";
+import { SnapshotTaker } from "./snapshot-taker.ts";
 import { type Task, TaskMutex, TaskRunner } from "./tasks.ts";
+import type { TransferServices } from "./transfer.ts";
 import type { CoordinatorCounts, CoordinatorDependencies } from "./types.ts";
 
 /**
@@ -45,7 +47,8 @@ export class BatchLoop {
   readonly #queue: RequestQueue;
   readonly #shards: Participants;
   readonly #batchDeps: BatchDependencies;
-  /** Batches of requests and handovers of slots take turns. */
+  readonly #snapshots: SnapshotTaker;
+  /** Batches of requests, handovers of slots and snapshots take turns. */
   readonly #mutex: TaskMutex;
   readonly #tasks: readonly TaskRunner[];
   #counter = 0;
@@ -85,16 +88,18 @@ export class BatchLoop {
       valueIds: { next: decisions.nextValueId },
     };
     this.#mutex = new TaskMutex(env);
-    this.mover = new Mover({
+    const services: TransferServices = {
       deps,
       counts,
       shards,
       mutex: this.#mutex,
       queuedRequests: () => this.#queue.length,
       nextId: () => this.#nextId(),
-      commit: (id, participants) => this.#commitHandover(id, participants),
-    });
-    this.#tasks = [new TaskRunner(env, this.#run()), new TaskRunner(env, this.mover.run())];
+      commit: (id, participants) => this.#commitWithoutRequests(id, participants),
+    };
+    this.mover = new Mover(services);
+    this.#snapshots = new SnapshotTaker(services);
+    this.#tasks = [this.#run(), this.mover.run(), this.#snapshots.run()].map((task) => new TaskRunner(env, task));
   }
 
   get hasRoom(): boolean {
@@ -103,7 +108,8 @@ export class BatchLoop {
 
   submit(item: Rerouted): void {
     const { env } = this.#deps;
-    this.#queue.add(new QueuedRequest(item, env.random32() >>> 0));
+    if (item.request.spec === SNAPSHOT_OPEN) this.#snapshots.submit(item);
+    else this.#queue.add(new QueuedRequest(item, env.random32() >>> 0));
     env.requestIteration();
   }
 
@@ -119,7 +125,7 @@ export class BatchLoop {
 
   /** Ends the loop for good. The next coordinator releases the locks of an undecided batch. */
   stop(): void {
-    this.#deps.requests().reroute(this.replica.group, this.#queue.takeAll());
+    this.#deps.requests().reroute(this.replica.group, [...this.#queue.takeAll(), ...this.#snapshots.takeAll()]);
     // Its requests are older, and rerouting puts them first.
     this.#commit?.leadershipLost();
   }
@@ -190,7 +196,7 @@ export class BatchLoop {
     return commit.rejection;
   }
 
-  *#commitHandover(id: BatchId, participants: readonly GroupId[]): Task<void> {
+  *#commitWithoutRequests(id: BatchId, participants: readonly GroupId[]): Task<void> {
     const rejection = yield* this.#commitBatch(id, participants, [], []);
     assert(rejection === undefined, "only the replies in a commit record can make it invalid");
   }

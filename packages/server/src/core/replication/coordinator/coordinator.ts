@@ -1,5 +1,5 @@
 import { assert, type GroupId } from "../../base/index.ts";
-import { isClientCommand, REFUSE } from "../../execution/state-machine/index.ts";
+import { isClientCommand, REFUSE, SNAPSHOT_OPEN } from "../../execution/state-machine/index.ts";
 import { coordinatorOf } from "../cluster/index.ts";
 import type { Request } from "../replica/index.ts";
 import { BatchLoop } from "./batch-loop.ts";
@@ -34,7 +34,10 @@ export class Coordinator {
    * Whether a request to this group is for the coordinator. Other requests, such as opening a session, are for its log.
    */
   handles(group: GroupId, { spec }: Request): boolean {
-    return group === coordinatorOf(this.#deps.map.current) && (isClientCommand(spec.opcode) || spec === REFUSE);
+    return (
+      group === coordinatorOf(this.#deps.map.current) &&
+      (isClientCommand(spec.opcode) || spec === REFUSE || spec === SNAPSHOT_OPEN)
+    );
   }
 
   /** Whether `submit` may be called now. If not, the request has to wait in the router. */

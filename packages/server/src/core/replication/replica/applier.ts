@@ -116,6 +116,8 @@ export class Applier {
         mark("replica: applying waits for a flush");
         return false;
       }
+      // The flush wakes this replica when it begins.
+      if (this.#replica.pinnedSnapshots.awaitsFlush) return false;
       const entry = this.#queue.next();
       if (entry === undefined) return false;
       if (this.#replica.lease.delaysApplying) {
@@ -178,6 +180,8 @@ export class Applier {
     this.#queue.applied(entry.index);
     this.#keyspace.applied(entry.index);
     this.#proposals.applied();
+    const steps = this.#stateMachine.takeSnapshotSteps?.();
+    if (steps !== undefined) for (const step of steps) this.#replica.pinnedSnapshots.follow(step, this.#stateMachine);
   }
 
   #batchAt(entry: Entry): Batch | undefined {

@@ -20,6 +20,7 @@
 
 export type { HotKey } from "./hot-keys.ts";
 export { MOVE_LIMITS, type MoveLimits } from "./move-limits.ts";
+export { PinnedSnapshots } from "./pinned-snapshots.ts";
 export { ReadLease } from "./read-lease.ts";
 export { positionWithoutRows, type RecoveryPlan, recoverGroup } from "./recover.ts";
 export { type HostingNode, Replica } from "./replica.ts";

@@ -14,7 +14,7 @@ import {
   type Slot,
   SMALL_SLOT_KEYS,
 } from "../../base/index.ts";
-import { array, bulk, integer, NEEDS_COORDINATOR, NIL, type Reply } from "../../execution/commands/index.ts";
+import { array, bulk, integer, NEEDS_COORDINATOR, NIL, OK, type Reply } from "../../execution/commands/index.ts";
 import {
   decodeKeyPageRequest,
   decodeLastSlot,
@@ -26,11 +26,15 @@ import {
   RANDOM_KEY,
   SHARD_KEYS,
   SLOT_STATS,
+  SNAPSHOT_FLUSH,
+  SNAPSHOT_READ,
+  SNAPSHOT_READ_CODEC,
   type StateMachine,
   TRANSFER_STEP_CODEC,
 } from "../../execution/state-machine/index.ts";
 import type { Database, FoundKey, KeyCursor, KeyPage, Keyspace } from "../../storage/store/index.ts";
 import { BlockedClients } from "./blocked-clients.ts";
+import type { PinnedSnapshots } from "./pinned-snapshots.ts";
 import { ScanCursors } from "./scan-cursors.ts";
 import { SlotExports } from "./slot-export.ts";
 import { readSlotStats } from "./slot-stats.ts";
@@ -46,6 +50,7 @@ const RANDOM_KEY_STEPS_MAX = 10_000;
 interface ReadReplica {
   readonly stateMachine: StateMachine;
   readonly keyspace: Keyspace;
+  readonly pinnedSnapshots: PinnedSnapshots;
 }
 
 /** The times by which a read judges whether a key has expired. */
@@ -89,6 +94,11 @@ export class KeyReads {
     if (spec === SLOT_STATS) {
       const range = { from: hashSlotOf(at), to: Math.min(SLOT_COUNT - 1, decodeLastSlot(args[0] as Uint8Array)) };
       return readSlotStats(this.#node, this.#replica, range, (reply) => done(reply, false));
+    }
+    if (spec === SNAPSHOT_FLUSH) return this.#node.store.flush(() => done(OK, false));
+    if (spec === SNAPSHOT_READ) {
+      const read = SNAPSHOT_READ_CODEC.decode(args[0] as Uint8Array);
+      return this.#replica.pinnedSnapshots.read(read, (reply) => done(reply, false));
     }
     if (spec === KEY_WAIT) return this.waits.add(at, args, (reply) => done(reply, false));
     const { stateMachine } = this.#replica;

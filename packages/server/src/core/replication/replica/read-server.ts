@@ -13,6 +13,7 @@ import {
 } from "../../execution/state-machine/index.ts";
 import { type Keyspace, type Pins, PREFETCH_KEYS_MAX } from "../../storage/store/index.ts";
 import { KeyReads } from "./key-reads.ts";
+import type { PinnedSnapshots } from "./pinned-snapshots.ts";
 import type { NodeServices, Request, Rerouted } from "./types.ts";
 
 /** What serving reads needs of the replica. */
@@ -21,6 +22,7 @@ export interface ServingReplica {
   readonly stateMachine: StateMachine;
   readonly keyspace: Keyspace;
   readonly leads: boolean;
+  readonly pinnedSnapshots: PinnedSnapshots;
 }
 
 interface Writer {

@@ -8,6 +8,7 @@ import {
 } from "../../execution/state-machine/index.ts";
 import type { Keyspace, KeyspaceOwner } from "../../storage/store/index.ts";
 import { Applier } from "./applier.ts";
+import { PinnedSnapshots } from "./pinned-snapshots.ts";
 import type { ReplicaRequests } from "./replica-requests.ts";
 import type { NodeServices, ReplicaView } from "./types.ts";
 
@@ -26,6 +27,7 @@ export interface StateEvents {
  */
 export class ReplicaState implements KeyspaceOwner {
   readonly keyspace: Keyspace;
+  readonly pinnedSnapshots: PinnedSnapshots;
   stateMachine: StateMachine;
   applier: Applier;
   /** The applied index that the store has durably flushed. */
@@ -45,6 +47,7 @@ export class ReplicaState implements KeyspaceOwner {
     this.#replica = replica;
     this.#requests = requests;
     this.keyspace = keyspace;
+    this.pinnedSnapshots = new PinnedSnapshots(node, keyspace);
     this.stateMachine = node.createStateMachine(keyspace);
     this.durable = this.stateMachine.applied.index;
     this.#inTables = this.durable;
@@ -67,7 +70,14 @@ export class ReplicaState implements KeyspaceOwner {
     return this.keyspace.corruption === undefined ? this.#inTables : (keptAfter(this.keyspace) ?? this.#inTables);
   }
 
+  /** Stops applying entries and releases the pinned rows, because the state is replaced or the replica stops. */
+  close(): void {
+    this.applier.close();
+    this.pinnedSnapshots.close();
+  }
+
   tickJobs(nowMs: number): void {
+    this.pinnedSnapshots.tick(nowMs);
     for (const job of this.#jobs) job.tick(nowMs);
   }
 
@@ -80,6 +90,7 @@ export class ReplicaState implements KeyspaceOwner {
    */
   becomeVoteOnly(): void {
     const { applied } = this.stateMachine;
+    this.pinnedSnapshots.close();
     putVoteOnlyRows(this.keyspace, applied, applied.confState, applied.logTimeMs, applied.index);
     this.stateMachine = this.#node.createStateMachine(this.keyspace);
     this.applier = this.applier.continueWith(this.stateMachine);
@@ -102,6 +113,8 @@ export class ReplicaState implements KeyspaceOwner {
     this.stateMachine.freeze();
     this.#frozenLogTimeMs = this.stateMachine.applied.logTimeMs;
     this.#replica.onFrozen(this.stateMachine.applied);
+    if (this.pinnedSnapshots.awaitsFlush) this.#replica.wake();
+    this.pinnedSnapshots.awaitsFlush = false;
   }
 
   onDurable(applied: Index): void {

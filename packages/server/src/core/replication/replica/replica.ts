@@ -12,6 +12,7 @@ import {
 import type { AppliedState, StateMachine } from "../../execution/state-machine/index.ts";
 import { type ConfState, type DropReason, type Entry, type Ready, Role } from "../../raft/index.ts";
 import type { Keyspace } from "../../storage/store/index.ts";
+import type { PinnedSnapshots } from "./pinned-snapshots.ts";
 import { ReadLease } from "./read-lease.ts";
 import { ReplicaRequests } from "./replica-requests.ts";
 import { ReplicaState, type StateEvents } from "./replica-state.ts";
@@ -83,6 +84,10 @@ export class Replica implements ReplicaView, StateEvents {
 
   get keyspace(): Keyspace {
     return this.#state.keyspace;
+  }
+
+  get pinnedSnapshots(): PinnedSnapshots {
+    return this.#state.pinnedSnapshots;
   }
 
   get applied(): Index {
@@ -282,7 +287,7 @@ export class Replica implements ReplicaView, StateEvents {
   replaceKeyspace(keyspace: Keyspace): void {
     const wasVoteOnly = this.corruption !== undefined;
     const { proposals } = this.requests;
-    this.#state.applier.close();
+    this.#state.close();
     if (proposals.outstanding > 0) mark("replica: outcome lost with a snapshot");
     proposals.fail();
     this.#state = new ReplicaState(this.#node, this, this.requests, keyspace);
@@ -346,7 +351,7 @@ export class Replica implements ReplicaView, StateEvents {
     this.role = Role.follower;
     this.leader = NO_REPLICA;
     this.#node.raft.close(this.group);
-    this.#state.applier.close();
+    this.#state.close();
     this.transfers.close();
     this.#state.stopJobs();
     this.#rerouteAll();

@@ -16,6 +16,7 @@ import type { RaftCore } from "../../raft/index.ts";
 import type { Keyspace, Store } from "../../storage/store/index.ts";
 import type { Log } from "../../storage/wal/index.ts";
 import type { MoveLimits } from "./move-limits.ts";
+import type { PinnedSnapshots } from "./pinned-snapshots.ts";
 import type { SlotLoad } from "./slot-load.ts";
 
 /** The statement that a replica was in this term at some moment after a read had arrived. */
@@ -144,6 +145,7 @@ export interface ReplicaView {
   readonly keyspace: Keyspace;
   readonly stateMachine: StateMachine;
   readonly durable: Index;
+  readonly pinnedSnapshots: PinnedSnapshots;
   /** Schedules the replica for the next event-loop iteration, because it has something to propose, read or apply. */
   wake(): void;
 }

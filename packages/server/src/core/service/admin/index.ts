@@ -12,6 +12,7 @@
 
 import type { NodeHandlers } from "../../execution/commands/index.ts";
 import { aclHandlers } from "./acl.ts";
+import { backupHandlers } from "./backups.ts";
 import { clusterHandlers } from "./cluster.ts";
 import { commandHandlers } from "./command.ts";
 import { commandLogHandlers } from "./command-log.ts";
@@ -30,6 +31,7 @@ export type { AdminSources, ClientBuffers, ClientStatisticsSource, DebugCommand,
 
 export const adminHandlers = (sources: AdminSources): NodeHandlers<Caller> => ({
   ...aclHandlers(sources),
+  ...backupHandlers(sources),
   ...clusterHandlers(sources),
   ...commandHandlers,
   ...commandLogHandlers(sources),

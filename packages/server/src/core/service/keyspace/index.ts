@@ -21,3 +21,4 @@ export { keyspaceHandlers } from "./handlers.ts";
 export { checkScriptFlush } from "./scripts.ts";
 export { type KeyScope, type KeyspaceClient, sendToShard, sendToShards, shardsOf, slotsFor } from "./shards.ts";
 export { ALL_SLOTS, collectSlotStats, type StatsBySlot } from "./slot-stats.ts";
+export { snapshotHandlers } from "./snapshots.ts";

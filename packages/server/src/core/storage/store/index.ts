@@ -23,6 +23,7 @@
  * crash loses the changes that were not flushed, and the replica applies them again from the node's WAL.
  */
 export { MemoryEngine, type MemoryImage } from "./memory-engine.ts";
+export type { KeyedRow, KeyedRows, PageName, PinnedRows } from "./pinned-rows.ts";
 export { newRow } from "./row.ts";
 export { PREFETCH_KEYS_MAX } from "./rows/cache-prefetcher.ts";
 export { openStore } from "./store.ts";

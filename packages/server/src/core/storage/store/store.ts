@@ -15,7 +15,8 @@ import {
   SherdError,
   SLOT_COUNT,
 } from "../../base/index.ts";
-import type { Engine, Env } from "../../env/index.ts";
+import type { Engine, EngineSnapshot, Env } from "../../env/index.ts";
+import { averageExpiryOf } from "./average-expiry.ts";
 import { ExpiryIndex } from "./expiry-index.ts";
 import { Fetches } from "./fetches.ts";
 import { FlushJob, type Generations, putFrozenSystem } from "./flush.ts";
@@ -39,10 +40,11 @@ import type { MemoryDatabase, StoredState } from "./memory-database.ts";
 import { MemoryKeyspace } from "./memory-keyspace.ts";
 import { readStoreRows, readSystemRows, type StoreState } from "./opening.ts";
 import { PausedCompactions } from "./paused-compactions.ts";
-import { expiryAt } from "./rows/row-layout.ts";
+import type { PinnedRows } from "./pinned-rows.ts";
 import { Rows } from "./rows/rows.ts";
 import { SlotSizes } from "./slot-sizes.ts";
 import { KeyspaceSnapshotReader } from "./snapshot-reader.ts";
+import { SnapshotRows } from "./snapshot-rows.ts";
 import { Stages } from "./stages.ts";
 import {
   type Database,
@@ -51,7 +53,6 @@ import {
   type KeyPage,
   type KeyRange,
   type Keyspace,
-  NEVER_MS,
   type SnapshotReader,
   type Stage,
   type Store,
@@ -81,8 +82,6 @@ export function openStore(env: Env, engine: Engine, options: StoreOptions, ready
   });
 }
 
-/** The approximate number of rows that `averageExpiryMs` samples. */
-const EXPIRY_SAMPLES_MAX = 1_000;
 /** The highest u32 is reserved as the upper bound of the last keyspace's key range. */
 const KEYSPACE_ID_MAX = 0xffff_fffe;
 
@@ -200,15 +199,7 @@ class NodeStore implements Store {
   }
 
   get averageExpiryMs(): number | undefined {
-    let count = 0;
-    let sumMs = 0;
-    this.#rows.sample(EXPIRY_SAMPLES_MAX, (_keyIndex, block, at) => {
-      const expiresAtMs = expiryAt(block.words, at);
-      if (expiresAtMs === 0 || expiresAtMs === NEVER_MS) return;
-      count += 1;
-      sumMs += expiresAtMs;
-    });
-    return count === 0 ? undefined : sumMs / count;
+    return averageExpiryOf(this.#rows);
   }
 
   get stats(): StoreStats {
@@ -340,15 +331,23 @@ class NodeStore implements Store {
   }
 
   openSnapshot(keyspace: Keyspace, done: (reader: SnapshotReader) => void): void {
+    const later = (run: () => void): void => this.#writes.addEvent(run);
+    this.#snapshotAfterFlush(keyspace, (source, snapshot) =>
+      done(new KeyspaceSnapshotReader(this.#env, this.#codec, source, snapshot, this.#chunkBytes, later)),
+    );
+  }
+
+  pinRows(keyspace: Keyspace, done: (rows: PinnedRows) => void): void {
+    const { corruptionCount } = this.#checkLive(keyspace).lifecycle;
+    this.#snapshotAfterFlush(keyspace, (source, snapshot) =>
+      done(new SnapshotRows(this.#env, this.#codec, source, snapshot, corruptionCount)),
+    );
+  }
+
+  #snapshotAfterFlush(keyspace: Keyspace, done: (source: MemoryKeyspace, snapshot: EngineSnapshot) => void): void {
     const source = this.#checkLive(keyspace);
-    this.flush(() => {
-      if (source.lifecycle.state === "dropped") return;
-      // This runs in the event that completes the flush. No other batch has started, so the engine holds exactly the
-      // flushed state.
-      const later = (run: () => void): void => this.#writes.addEvent(run);
-      const snapshot = this.#engine.snapshot();
-      done(new KeyspaceSnapshotReader(this.#env, this.#codec, source, snapshot, this.#chunkBytes, later));
-    });
+    // The callback runs in the event that completes the flush, so the engine holds exactly the flushed state.
+    this.flush(() => source.lifecycle.state !== "dropped" && done(source, this.#engine.snapshot()));
   }
 
   stage(old: Keyspace, snapshot: string, done: (stage: Stage) => void): void {

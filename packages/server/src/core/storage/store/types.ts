@@ -8,52 +8,10 @@ import type {
   Slot,
   SlotRange,
 } from "../../base/index.ts";
+import type { PinnedRows } from "./pinned-rows.ts";
+import type { Row, RowHead, RowKind } from "./row.ts";
 
-/** The type of a key's primary row. These numbers are stored on disk: never change or reuse one. */
-export const RowKind = {
-  string: 1,
-  hash: 2,
-  sortedSet: 3,
-  list: 4,
-  set: 5,
-  stream: 6,
-  pagedString: 7,
-  page: 16,
-} as const;
-export type RowKind = (typeof RowKind)[keyof typeof RowKind];
-
-/** The result of `Keyspace.expiryOf` for a key that does not exist. */
-export const NO_ROW = -1;
-
-/**
- * The sentinel expiry of a collection that has no TTL but owns B+tree pages. Such a row must be read before it is
- * overwritten or deleted, so that its pages can be freed. The sentinel enters the expiry index like any other expiry,
- * so the key index knows about it without reading the row.
- */
-export const NEVER_MS: number = Number.MAX_SAFE_INTEGER;
-
-/** The metadata of a row. It can be in memory even when the value is not. */
-export interface RowHead {
-  readonly kind: RowKind;
-  /** The expiry in milliseconds of log time, or 0 if the key has no TTL. */
-  readonly expiresAtMs: number;
-  /** Identifies the command that last wrote the row. WATCH compares versions to detect a change. */
-  readonly version: number;
-  /** A head has only the length of the payload. A `Row` also has the bytes. */
-  readonly payload: { readonly length: number };
-}
-
-/** The primary row of a key. A `Row` is immutable: to change a key, put a new row. */
-export interface Row extends RowHead {
-  /**
-   * When a row is passed to `put`, the store copies the payload. A large payload that has its own buffer is not copied;
-   * the store takes ownership of it.
-   *
-   * When a row comes from `get`, the payload is a view of the store's memory (see `isShared` there). Copy it to keep it
-   * beyond the current event, because a view of a small value keeps a 256 KiB block alive.
-   */
-  readonly payload: Uint8Array;
-}
+export { NEVER_MS, NO_ROW, type Row, type RowHead, RowKind } from "./row.ts";
 
 export interface RowKey {
   readonly slot: Slot;
@@ -363,6 +321,11 @@ export interface Store {
   dropKeyspace(keyspace: Keyspace, done: () => void): void;
   /** Flushes, then opens an engine snapshot of the keyspace. `done` is not called if the keyspace is dropped first. */
   openSnapshot(keyspace: Keyspace, done: (reader: SnapshotReader) => void): void;
+  /**
+   * Pins the rows as the next flush captures them, which `KeyspaceOwner.onFreeze` announces. `done` is called when that
+   * flush has ended, unless the keyspace is dropped first.
+   */
+  pinRows(keyspace: Keyspace, done: (rows: PinnedRows) => void): void;
   /**
    * Starts to receive a snapshot that will replace `old`. `snapshot` must identify the snapshot uniquely. Kept chunks
    * of the same snapshot are reused, and those of another snapshot are dropped.

@@ -53,18 +53,20 @@ function lengthAt(page: Uint8Array, at: number): number {
   return length;
 }
 
-function fieldsOf(value: Uint8Array): Reply[] {
-  const fields: Reply[] = [];
+/** The reverse of `encodeFields`. The results are views of `value`. */
+export function decodeFields(value: Uint8Array): Uint8Array[] {
+  const fields: Uint8Array[] = [];
   for (let at = 0; at < value.length; ) {
     const end = lengthAt(value, at) + afterLength;
-    fields.push(bulk(value.subarray(afterLength, end)));
+    fields.push(value.subarray(afterLength, end));
     at = end;
   }
   return fields;
 }
 
 /** Returns an entry in the form that replies use: its ID and an array of its fields and values. */
-export const entryReply = (id: EntryId, value: Uint8Array): Reply => array([idReply(id), array(fieldsOf(value))]);
+export const entryReply = (id: EntryId, value: Uint8Array): Reply =>
+  array([idReply(id), array(decodeFields(value).map(bulk))]);
 
 /** The size that an entry adds to a reply in addition to its fields, for two arrays and an ID. */
 const ENTRY_BYTES = 4 * REPLY_OVERHEAD_BYTES;

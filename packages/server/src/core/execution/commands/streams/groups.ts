@@ -323,3 +323,26 @@ function pendingFrom(value: Uint8Array): Pending {
   const input = new ByteReader(value);
   return { consumer: input.u32(), deliveredMs: input.u64(), deliveries: input.u64() };
 }
+
+/** Groups and consumers are identified by their numbers. */
+export type GroupRecord = { readonly group: number } & (
+  | { readonly kind: "group"; readonly name: Uint8Array; readonly lastId: EntryId; readonly read: number | undefined }
+  | { readonly kind: "consumer"; readonly name: Uint8Array; readonly consumer: number }
+  | ({ readonly kind: "pending"; readonly id: EntryId } & Pending)
+);
+
+/**
+ * Decodes a record of the tree, or returns undefined for one that only indexes others. In the tree's order, a group
+ * precedes its consumers, and they precede its pending entries.
+ */
+export function decodeGroupRecord(tail: Uint8Array, value: Uint8Array): GroupRecord | undefined {
+  const input = new ByteReader(value);
+  if (tail[0] === GROUP_NAMES) {
+    const [group, lastId, read] = [input.u32(), input.take(ID_BYTES), input.u64()];
+    return { kind: "group", group, name: tail.subarray(1), lastId, read: read === 0 ? undefined : read - 1 };
+  }
+  const group = new DataView(tail.buffer, tail.byteOffset).getUint32(1);
+  const rest = tail.subarray(6);
+  if (tail[5] === Part.consumers) return { kind: "consumer", group, name: rest, consumer: input.u32() };
+  return tail[5] === Part.pending ? { kind: "pending", group, id: rest, ...pendingFrom(value) } : undefined;
+}

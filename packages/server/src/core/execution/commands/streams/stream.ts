@@ -18,7 +18,7 @@ const ENTRY_LEAF_BYTES = 4000;
 const GROUP_LEAF_BYTES = 1024;
 
 /** The first tree holds the entries by ID. The second holds the consumer group state; see `groups.ts`. */
-const STREAM: CollectionType = {
+export const STREAM: CollectionType = {
   kind: RowKind.stream,
   shapes: [
     { keyBytes: ID_BYTES, leafBytes: ENTRY_LEAF_BYTES },

@@ -351,6 +351,10 @@ export class FakeNode implements NodeApi {
     complete(OK);
   }
 
+  recordBackup(_atMs: number, complete: (reply: Reply) => void): void {
+    complete(OK);
+  }
+
   changeSettings(settings: NonNullable<ClusterMap["settings"]>, complete: (reply: Reply) => void): void {
     this.map = { ...this.map, settings: { ...this.map.settings, ...settings } };
     complete(OK);

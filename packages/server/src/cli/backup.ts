@@ -1,0 +1,111 @@
+import { createHash } from "node:crypto";
+import { rmSync } from "node:fs";
+import { basename, join } from "node:path";
+import { RespError } from "@sherd/client";
+import { type Command, Option } from "commander";
+import { SherdError } from "../core/base/index.ts";
+import { ensureDirectory, renameDurably } from "../daemon/durable-file.ts";
+import type { Compression, ExportSource, Store } from "./data/index.ts";
+import { EXIT, type ExitCode, runSubcommand } from "./exit.ts";
+import { compressOption, type ExportingOptions, usersOption, withSource, withStore, writeSource } from "./exporting.ts";
+import { addRespOptions, integerIn } from "./options.ts";
+import { addTransferOptions } from "./transfer.ts";
+
+interface BackupOptions extends ExportingOptions {
+  readonly compress: Compression | "none";
+  readonly keep?: number;
+  readonly verify?: true;
+}
+
+const KEEP_MAX = 1_000_000;
+
+export function register(program: Command): void {
+  addTransferOptions(addRespOptions(program.command("backup")))
+    .description("write a dated snapshot with a checksum into a directory, verify it, and then remove old ones")
+    .argument("<directory>", "created if it does not exist; use one for each cluster")
+    .option(
+      "--keep <count>",
+      "the number of backups to keep, including the new one (default: all)",
+      integerIn(1, KEEP_MAX),
+    )
+    .addOption(usersOption())
+    .addOption(compressOption("the compression").default("gzip"))
+    .addOption(
+      new Option("--verify", "only check the backups in the directory; exit code 1 if one is corrupt").conflicts(
+        "keep",
+      ),
+    )
+    .action((directory: string, options: BackupOptions) =>
+      runSubcommand(() =>
+        options.verify === true
+          ? verifyAll(directory)
+          : withStore(options, true, (store) => backUp(store, directory, options)),
+      ),
+    );
+}
+
+const print = (text: string): void => void process.stdout.write(text);
+
+async function backUp(store: Store, directory: string, options: BackupOptions): Promise<ExitCode> {
+  const data = await import("./data/index.ts");
+  const { backups } = data;
+  const startedMs = performance.now();
+  await data.namingFile(directory, async () => {
+    ensureDirectory(directory, { mode: 0o700 });
+    backups.removeLeftovers(directory);
+  });
+  const open = (): Promise<ExportSource> =>
+    data.openSource(store, { users: options.users, requiresSnapshot: "if-possible" });
+  const { path, timeMs, sha256, keys, leftOut, note } = await withSource(open, true, async (source) => {
+    const atMs = source.extras.snapshotAtMs ?? Date.now();
+    const name = join(directory, backups.backupName(atMs, options.compress));
+    const hash = createHash("sha256");
+    const how = {
+      compression: options.compress,
+      isPrivate: true,
+      onBytes: (bytes: string | Uint8Array) => void hash.update(bytes),
+    };
+    const written = await writeSource(source, name + backups.UNVERIFIED, how);
+    return { ...written, path: name, timeMs: atMs, sha256: hash.digest("hex"), note: source.note };
+  });
+  print(`exported ${data.countOfKeys(keys)} ${data.pace(keys, startedMs)}\n${note}${data.describeLeftOut(leftOut)}`);
+  if (!leftOut.isEmpty) {
+    await data.namingFile(path, async () => renameDurably(path + backups.UNVERIFIED, path + data.INCOMPLETE));
+    print(`The backup is incomplete, so it is in ${path}${data.INCOMPLETE}, and no older one was removed.\n`);
+    return EXIT.no;
+  }
+  await backups.acceptBackup(path, { sha256, keys }).finally(() => rmSync(path + backups.UNVERIFIED, { force: true }));
+  print(`verified ${path}\n`);
+  const removed = await data.namingFile(directory, async () =>
+    backups.removeOldBackups(directory, path, options.keep ?? Number.POSITIVE_INFINITY),
+  );
+  for (const old of removed) print(`removed ${basename(old)}\n`);
+  await record(store, timeMs);
+  return EXIT.ok;
+}
+
+/** Tells the cluster, whose metric shows the age of its last backup. Redis and clusters below level 3 have no such record. */
+async function record(store: Store, timeMs: number): Promise<void> {
+  if (store.topology.kind !== "sherd") return;
+  const reply = await store.call(Buffer.alloc(0), ["SHERD.LASTBACKUP", String(timeMs)]);
+  if (!(reply instanceof RespError) || /unknown command|SHERD_LEVEL_NOT_YET/.test(reply.message)) return;
+  const detail = `The backup is complete, but ${store.name} has not recorded its time: ${reply.message}`;
+  throw new SherdError("SHERD_OPERATION_FAILED", detail);
+}
+
+async function verifyAll(directory: string): Promise<ExitCode> {
+  const data = await import("./data/index.ts");
+  const paths = await data.namingFile(directory, async () => data.backups.backupsIn(directory));
+  if (paths.length === 0) print(`${directory} has no backups.\n`);
+  let isOk = paths.length > 0;
+  for (const path of paths) {
+    try {
+      print(`verified ${path}: ${data.countOfKeys((await data.backups.verifyBackup(path)).keys)}\n`);
+    } catch (error) {
+      if (!(error instanceof SherdError)) throw error;
+      print(`FAILED ${error.detail}\n`);
+      isOk = false;
+    }
+  }
+  return isOk ? EXIT.ok : EXIT.no;
+}

@@ -1,0 +1,92 @@
+import { createHash } from "node:crypto";
+import { createReadStream, existsSync, readdirSync, readFileSync, rmSync, statSync } from "node:fs";
+import { basename, join } from "node:path";
+import { SherdError } from "../../core/base/index.ts";
+import { renameDurably, syncDirectory, writeFileDurably } from "../../daemon/durable-file.ts";
+import { COMPRESSIONS, type Compression } from "./compression.ts";
+import { namingFile } from "./file-errors.ts";
+import { checkExport, type ExportSummary } from "./read-file.ts";
+import { INCOMPLETE } from "./write-file.ts";
+
+/*
+ * A directory of backups. Each is an export named by its time, with a checksum file in the format of `sha256sum`. A
+ * backup gets its name only after it has been verified. Files with other names are never touched.
+ */
+
+const SUFFIXES = Object.values(COMPRESSIONS).map(({ suffix }) => `\\${suffix}`);
+const NAME = `^sherd-\\d{4}-\\d\\d-\\d\\dT\\d\\d-\\d\\d-\\d\\d\\.\\d{3}Z\\.jsonl(${SUFFIXES.join("|")})?`;
+const BACKUP = new RegExp(`${NAME}$`);
+const CHECKSUM = ".sha256";
+export const UNVERIFIED = ".unverified";
+/** What a failed or killed run leaves behind. */
+const LEFTOVER = new RegExp(`${NAME}(\\${UNVERIFIED}(\\.\\d+\\.new)?|\\${INCOMPLETE}|\\${CHECKSUM}\\.new)$`);
+/** A leftover that was written more recently may belong to a run that is still going on. */
+const LEFTOVER_AGE_MS = 86_400_000;
+
+/** The names sort by time. They have no colon, which some file systems and `scp` do not accept. */
+export function backupName(timeMs: number, compression: Compression | "none"): string {
+  const time = new Date(timeMs).toISOString().replaceAll(":", "-");
+  return `sherd-${time}.jsonl${compression === "none" ? "" : COMPRESSIONS[compression].suffix}`;
+}
+
+/** The paths of the backups, oldest first. */
+export const backupsIn = (directory: string): string[] =>
+  readdirSync(directory)
+    .filter((name) => BACKUP.test(name))
+    .sort()
+    .map((name) => join(directory, name));
+
+const corrupt = (path: string, what: string): SherdError => new SherdError("SHERD_BACKUP_CORRUPT", `${path}: ${what}.`);
+
+async function mustHaveChecksum(path: string, expected: string): Promise<void> {
+  const hash = createHash("sha256");
+  for await (const bytes of createReadStream(path, { highWaterMark: 1 << 20 })) hash.update(bytes as Buffer);
+  const found = hash.digest("hex");
+  if (found !== expected) throw corrupt(path, `its SHA-256 is ${found}, but should be ${expected}`);
+}
+
+/** Compares a backup with its checksum file. Returns false if the path is not that of a backup with such a file. */
+export function checkChecksum(path: string): Promise<boolean> {
+  return namingFile(path, async () => {
+    if (!BACKUP.test(basename(path)) || !existsSync(path + CHECKSUM)) return false;
+    await mustHaveChecksum(path, readFileSync(path + CHECKSUM, "latin1").slice(0, 64));
+    return true;
+  });
+}
+
+/** Checks the checksum and every line of a backup. */
+export async function verifyBackup(path: string): Promise<ExportSummary> {
+  if (!(await checkChecksum(path))) throw corrupt(path, `its checksum file, ${basename(path)}${CHECKSUM}, is missing`);
+  return checkExport(path);
+}
+
+/** Reads the unverified file of `path` back, and gives it its name if it has the bytes and the keys that were written. */
+export function acceptBackup(path: string, written: { readonly sha256: string; readonly keys: number }): Promise<void> {
+  return namingFile(path, async () => {
+    const unverified = path + UNVERIFIED;
+    await mustHaveChecksum(unverified, written.sha256);
+    const { keys } = await checkExport(unverified);
+    if (keys !== written.keys) throw corrupt(unverified, `it has ${keys} keys, but ${written.keys} were written`);
+    writeFileDurably(path + CHECKSUM, `${written.sha256}  ${basename(path)}\n`);
+    renameDurably(unverified, path);
+  });
+}
+
+/**
+ * Removes all but `keep` backups, the oldest first, and returns their paths. `newest` stays whatever its name, because a
+ * clock may have been set back.
+ */
+export function removeOldBackups(directory: string, newest: string, keep: number): string[] {
+  const others = backupsIn(directory).filter((path) => path !== newest);
+  const old = others.slice(0, Math.max(0, others.length - (keep - 1)));
+  for (const path of old) for (const file of [path, path + CHECKSUM]) rmSync(file, { force: true });
+  syncDirectory(directory);
+  return old;
+}
+
+export function removeLeftovers(directory: string): void {
+  for (const path of readdirSync(directory).flatMap((name) => (LEFTOVER.test(name) ? join(directory, name) : []))) {
+    const modifiedMs = statSync(path, { throwIfNoEntry: false })?.mtimeMs ?? 0;
+    if (Date.now() - modifiedMs > LEFTOVER_AGE_MS) rmSync(path, { force: true });
+  }
+}

@@ -1,0 +1,76 @@
+import { SherdError } from "../../core/base/index.ts";
+import { databasesOf, totalKeys } from "./databases.ts";
+import type { Extras } from "./extras.ts";
+import { describeFunctions, readFunctions } from "./functions.ts";
+import { readStore } from "./read-store.ts";
+import type { Sink } from "./record.ts";
+import { describeScripts, describeUsers } from "./report.ts";
+import { readScripts } from "./scripts.ts";
+import { Snapshot } from "./snapshot.ts";
+import type { Store } from "./store.ts";
+import { readUsers } from "./users.ts";
+
+/** Everything that an export contains. The caller must call `close`. */
+export interface ExportSource {
+  /** The approximate number of keys, for a progress display. */
+  readonly total: number | undefined;
+  readonly isSnapshot: boolean;
+  readonly extras: Extras;
+  /** Lines for the report. */
+  readonly note: string;
+  /** Rejects with SHERD_SNAPSHOT_LOST if the export has to start again with a new source. */
+  read(sink: Sink): Promise<void>;
+  close(): Promise<void>;
+}
+
+export interface SourceOptions {
+  readonly users?: boolean | undefined;
+  /**
+   * When the lack of a snapshot is an error: `always`, or `if-possible`, which accepts only a store that has no
+   * snapshots at all.
+   */
+  readonly requiresSnapshot?: "always" | "if-possible" | undefined;
+}
+
+/** Takes a snapshot of the store. If it gives none, the source scans the store's keys. */
+export async function openSource(store: Store, { users, requiresSnapshot }: SourceOptions = {}): Promise<ExportSource> {
+  const snapshot = await Snapshot.open(store);
+  if (snapshot instanceof Snapshot) {
+    try {
+      const { extras, note } = await readExtras(store, users === true);
+      return {
+        total: snapshot.keys || undefined,
+        isSnapshot: true,
+        extras: { ...extras, snapshotAtMs: snapshot.timeMs },
+        note: `a snapshot of ${new Date(snapshot.timeMs).toISOString()}\n${note}`,
+        read: (sink) => snapshot.read(sink),
+        close: () => snapshot.close(),
+      };
+    } catch (error) {
+      await snapshot.close();
+      throw error;
+    }
+  }
+  if (requiresSnapshot === "always" || (requiresSnapshot === "if-possible" && snapshot.isAvoidable))
+    throw new SherdError("SHERD_OPERATION_FAILED", `${store.name} gives no snapshot: ${snapshot.reason}`);
+  const total = totalKeys(await databasesOf(store));
+  const { extras, note } = await readExtras(store, users === true);
+  return {
+    total,
+    isSnapshot: false,
+    extras,
+    note: `not a snapshot, so different keys may be from different moments: ${snapshot.reason}\n${note}`,
+    read: (sink) => readStore(store, sink),
+    close: () => Promise.resolve(),
+  };
+}
+
+async function readExtras(store: Store, withUsers: boolean): Promise<Pick<ExportSource, "extras" | "note">> {
+  const scripts = await readScripts(store);
+  const functions = await readFunctions(store);
+  const users = withUsers ? await readUsers(store) : [];
+  return {
+    extras: { scripts: scripts.texts, functions: functions.texts, users },
+    note: describeScripts(scripts) + describeFunctions(functions) + describeUsers(users.length),
+  };
+}

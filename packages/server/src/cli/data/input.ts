@@ -1,0 +1,84 @@
+import { createReadStream, statSync } from "node:fs";
+import { pipeline, Readable } from "node:stream";
+import { SherdError } from "../../core/base/index.ts";
+import { type Compression, compressionOfContent, decompressor } from "./compression.ts";
+import { fileError, STANDARD } from "./file-errors.ts";
+
+/** Enough to tell every format and compression from the others. */
+const HEAD_BYTES = 16;
+const READ_BYTES = 256 * 1024;
+
+/** The bytes of a file or of standard input, decompressed if they are compressed. */
+export interface Input {
+  /** For messages. */
+  readonly name: string;
+  /** True for a regular file. Other inputs can be opened only once. */
+  readonly isRepeatable: boolean;
+  /** The first HEAD_BYTES or more, unless the input is shorter. */
+  readonly head: Buffer;
+  /** Its errors are of the type `SherdError`. */
+  open(): AsyncIterable<Buffer>;
+}
+
+/** The caller must open the input at least once, and read it to its end or leave the loop. */
+export async function openInput(path: string): Promise<Input> {
+  const name = path === STANDARD ? "standard input" : path;
+  const start = async (): Promise<Peeked> => {
+    const source = path === STANDARD ? process.stdin : createReadStream(path, { highWaterMark: READ_BYTES });
+    const raw = await peek(naming(source, (cause) => fileError(name, cause)));
+    const method = compressionOfContent(raw.head);
+    return method === undefined ? raw : peek(decompressed(raw.bytes, method, name));
+  };
+  let first: Peeked | undefined = await start();
+  return {
+    name,
+    isRepeatable: path !== STANDARD && statSync(path).isFile(),
+    head: first.head,
+    async *open() {
+      const { bytes } = first ?? (await start());
+      first = undefined;
+      yield* bytes;
+    },
+  };
+}
+
+interface Peeked {
+  readonly head: Buffer;
+  /** All bytes, including the head. */
+  readonly bytes: AsyncIterable<Buffer>;
+}
+
+async function peek(source: AsyncGenerator<Buffer>): Promise<Peeked> {
+  let head = Buffer.alloc(0);
+  while (head.length < HEAD_BYTES) {
+    const next = await source.next();
+    if (next.done === true) break;
+    head = Buffer.concat([head, next.value]);
+  }
+  async function* bytes(): AsyncGenerator<Buffer> {
+    try {
+      if (head.length > 0) yield head;
+      yield* source;
+    } finally {
+      await source.return(undefined);
+    }
+  }
+  return { head, bytes: bytes() };
+}
+
+async function* naming(source: AsyncIterable<Buffer>, errorOf: (cause: Error) => SherdError): AsyncGenerator<Buffer> {
+  try {
+    yield* source;
+  } catch (error) {
+    throw error instanceof SherdError ? error : errorOf(error as Error);
+  }
+}
+
+function decompressed(bytes: AsyncIterable<Buffer>, method: Compression, name: string): AsyncGenerator<Buffer> {
+  // The pipeline destroys its last stream with any error, so the reader gets it.
+  const plain = pipeline(Readable.from(bytes, { objectMode: false }), decompressor(method), () => undefined);
+  return naming(plain, (cause) => {
+    const detail = `${name}: its ${method} data is corrupt or truncated (${cause.message}).`;
+    return new SherdError("SHERD_EXPORT_CUT", detail, { cause });
+  });
+}

@@ -1,0 +1,152 @@
+import { type Slot, VALUE_BYTES_MAX } from "../../core/base/index.ts";
+import { stored } from "../../core/execution/commands/index.ts";
+import { type Element, pagedStringLength } from "../../core/storage/btree/index.ts";
+import { NEVER_MS, RowKind } from "../../core/storage/store/index.ts";
+import { Budget } from "./budget.ts";
+import { CHUNK_BYTES, IN_FLIGHT_BYTES_MAX, PAGED_VALUES_AT_ONCE_MAX } from "./limits.ts";
+import type { PageLoader } from "./page-loader.ts";
+import type { DataRecord, Sink } from "./record.ts";
+import { Unreadable } from "./source.ts";
+import { readStoredStream } from "./stored-stream.ts";
+import { ChunkedValue, type Item, type Value, type ValueType, withFieldExpiry } from "./value.ts";
+import { inlineElementsOf, ValueWalk } from "./value-walk.ts";
+import { runWorkers } from "./workers.ts";
+
+/** The row of a key in a node's store. */
+export interface StoredKey {
+  readonly slot: Slot;
+  readonly key: Uint8Array;
+  readonly kind: RowKind;
+  readonly expiresAtMs: number;
+  readonly payload: Uint8Array;
+}
+
+/** Some rows of one database of a shard, and access to that database's pages at the same log position. */
+export interface StoredKeys {
+  /** The number that clients use. */
+  readonly database: number;
+  /** Keys and fields that expire up to this Unix time are skipped. */
+  readonly timeMs: number;
+  readonly rows: readonly StoredKey[];
+  readonly pages: PageLoader;
+}
+
+interface Collection {
+  readonly type: ValueType;
+  /** Undefined for a field that has expired. */
+  itemOf(element: Element, timeMs: number): Item | undefined;
+}
+
+const scoreText = (score: number): string => (Number.isFinite(score) ? String(score) : score > 0 ? "inf" : "-inf");
+
+function fieldOf({ tail, value }: Element, timeMs: number): Item | undefined {
+  const expiresAtMs = stored.expiryOfField(value);
+  if (expiresAtMs !== 0 && expiresAtMs <= timeMs) return undefined;
+  return withFieldExpiry([tail, value.subarray(stored.headerBytesOf(value[0]))], expiresAtMs);
+}
+
+const COLLECTIONS: Readonly<Partial<Record<RowKind, Collection>>> = {
+  [RowKind.hash]: { type: "hash", itemOf: fieldOf },
+  [RowKind.list]: { type: "list", itemOf: ({ value }) => [value] },
+  [RowKind.set]: { type: "set", itemOf: ({ tail }) => [tail] },
+  [RowKind.sortedSet]: {
+    type: "zset",
+    itemOf: ({ key, tail }) => [tail, Buffer.from(scoreText(stored.scoreOfKey(key)), "latin1")],
+  },
+};
+
+/** The large values of all calls share this budget, so that reading several shards at once takes no more memory. */
+const largeValues = new Budget(IN_FLIGHT_BYTES_MAX);
+
+/**
+ * Decodes stored rows (docs/formats/values.md), and resolves when the sink has received each key as a record or as left
+ * out.
+ */
+export async function readRows(keys: StoredKeys, sink: Sink): Promise<void> {
+  const { database, timeMs } = keys;
+  const records: DataRecord[] = [];
+  const add = ({ key, expiresAtMs }: StoredKey, value: Value): void => {
+    // A hash whose fields have all expired no longer exists.
+    if (value instanceof ChunkedValue && value.chunkCount === 0) return;
+    records.push({
+      database,
+      key,
+      value,
+      expiresAtMs: expiresAtMs === NEVER_MS ? undefined : expiresAtMs || undefined,
+    });
+  };
+  const paged: StoredKey[] = [];
+  for (const row of keys.rows) {
+    if (row.expiresAtMs !== 0 && row.expiresAtMs <= timeMs) continue;
+    const value = inlineValueOf(row, timeMs);
+    if (value === undefined) paged.push(row);
+    else add(row, value);
+  }
+  let heldBytes = 0;
+  await runWorkers(paged, PAGED_VALUES_AT_ONCE_MAX, async (row) => {
+    const walk = new ValueWalk(row.slot, row.payload, keys.pages, largeValues);
+    try {
+      const value = await pagedValueOf(row.kind, walk, timeMs);
+      add(row, value);
+      heldBytes += value instanceof ChunkedValue ? value.cost : value.length;
+      if (heldBytes < CHUNK_BYTES) return;
+      heldBytes = 0;
+      await sink.take(records.splice(0));
+    } catch (error) {
+      if (!(error instanceof Unreadable)) throw error;
+      await sink.leaveOut({ database, key: row.key, reason: error.message });
+    } finally {
+      walk.end();
+    }
+  });
+  if (records.length > 0) await sink.take(records);
+}
+
+/** Returns undefined if the value needs a walk. */
+function inlineValueOf({ kind, payload }: StoredKey, timeMs: number): Value | undefined {
+  if (kind === RowKind.string) return payload;
+  const collection = COLLECTIONS[kind];
+  const elements = collection && inlineElementsOf(payload);
+  if (collection === undefined || elements === undefined) return undefined;
+  const value = new ChunkedValue(collection.type);
+  addElements(value, collection, elements, timeMs);
+  return value;
+}
+
+function addElements(value: ChunkedValue, collection: Collection, elements: readonly Element[], timeMs: number): void {
+  for (const element of elements) {
+    const item = collection.itemOf(element, timeMs);
+    if (item !== undefined) value.add(item);
+  }
+}
+
+async function pagedValueOf(kind: RowKind, walk: ValueWalk, timeMs: number): Promise<Value> {
+  const collection = COLLECTIONS[kind];
+  if (collection !== undefined) {
+    return filled(collection.type, async (value) => {
+      for await (const elements of walk.elements(0, kind === RowKind.list))
+        addElements(value, collection, elements, timeMs);
+    });
+  }
+  if (kind === RowKind.stream) return filled("stream", (value) => readStoredStream(walk, (step) => value.add(step)));
+  if (kind !== RowKind.pagedString) throw new Unreadable(`its row has the unknown kind ${kind}`);
+  if (pagedStringLength(walk.head) > VALUE_BYTES_MAX) {
+    return filled("string", async (value) => {
+      for await (const piece of walk.stringPieces()) value.add([piece]);
+    });
+  }
+  const pieces: Uint8Array[] = [];
+  for await (const piece of walk.stringPieces()) pieces.push(piece);
+  return Buffer.concat(pieces);
+}
+
+async function filled(type: ValueType, fill: (value: ChunkedValue) => Promise<void>): Promise<ChunkedValue> {
+  const value = new ChunkedValue(type);
+  try {
+    await fill(value);
+    return value;
+  } catch (error) {
+    value.dispose();
+    throw error;
+  }
+}

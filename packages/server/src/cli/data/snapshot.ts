@@ -1,0 +1,222 @@
+import { setTimeout as sleep } from "node:timers/promises";
+import { type Address, addressName, type RespConnection, RespError, type RespValue } from "@sherd/client";
+import { DATABASES, LEVEL_NEWEST, SherdError, type SlotRange } from "../../core/base/index.ts";
+import {
+  PACKED_PAGE_NAME_BYTES,
+  SNAPSHOT_LOST,
+  SNAPSHOT_PAGES_CODEC,
+  SNAPSHOT_ROWS_CODEC,
+} from "../../core/execution/state-machine/index.ts";
+import type { KeyedRows } from "../../core/storage/store/index.ts";
+import { sentence } from "../target/types.ts";
+import { SHARDS_AT_ONCE_MAX, SNAPSHOT_CLOSE_MS, SNAPSHOT_RENEWAL_MS } from "./limits.ts";
+import { PageLoader, type PageRef } from "./page-loader.ts";
+import { readRows } from "./read-rows.ts";
+import type { Sink } from "./record.ts";
+import { type Command, isUnknownCommand, listOf, textOf } from "./replies.ts";
+import { outageOf } from "./retrier.ts";
+import type { Store } from "./store.ts";
+import { runWorkers } from "./workers.ts";
+
+const ANY_KEY = Buffer.alloc(0);
+
+interface Shard {
+  readonly group: number;
+  readonly slots: readonly SlotRange[];
+  readonly keyCounts: readonly number[];
+  /** The nodes to ask, in this order. */
+  readonly nodes: readonly Address[];
+}
+
+/** Why a store gives no snapshot. */
+export interface NoSnapshot {
+  /** A sentence. */
+  readonly reason: string;
+  /** The store could give one to a user with more rights, or to a newer version of this program. */
+  readonly isAvoidable: boolean;
+}
+
+/** The state of a whole sherd cluster at one moment, which its replicas keep until `close`. */
+export class Snapshot {
+  readonly timeMs: number;
+  /** Includes keys that have expired and were not deleted yet. */
+  readonly keys: number;
+  readonly #store: Store;
+  readonly #id: string;
+  readonly #shards: readonly Shard[];
+  readonly #renewal: NodeJS.Timeout;
+
+  private constructor(store: Store, [id, timeMs, , shards]: readonly RespValue[]) {
+    this.#store = store;
+    this.#id = textOf(id);
+    this.timeMs = Number(timeMs);
+    this.#shards = listOf(shards).map((shard) => shardOf(store, listOf(shard)));
+    this.keys = this.#shards.flatMap(({ keyCounts }) => keyCounts).reduce((sum, count) => sum + count, 0);
+    this.#renewal = setInterval(() => void this.#changeLease("RENEW"), SNAPSHOT_RENEWAL_MS).unref();
+  }
+
+  static async open(store: Store): Promise<Snapshot | NoSnapshot> {
+    if (store.topology.kind !== "sherd") return { reason: "Only sherd gives snapshots.", isAvoidable: false };
+    const reply = await store.call(ANY_KEY, ["SHERD.SNAPSHOT", "OPEN"]);
+    if (reply instanceof RespError) {
+      if (reply.kind === "NOPERM") return { reason: sentence(reply.message), isAvoidable: true };
+      if (isUnknownCommand(reply) || reply.message.includes("SHERD_LEVEL_NOT_YET"))
+        return { reason: "The cluster is below format level 3 (docs/run/upgrade.md).", isAvoidable: false };
+      throw new SherdError("SHERD_OPERATION_FAILED", `taking a snapshot at ${store.name}: ${sentence(reply.message)}`);
+    }
+    const snapshot = new Snapshot(store, listOf(reply));
+    if (Number(listOf(reply)[2]) <= LEVEL_NEWEST) return snapshot;
+    await snapshot.close();
+    return { reason: "The cluster's rows have a newer format than this version of sherd reads.", isAvoidable: true };
+  }
+
+  /** Gives all keys to the sink, one database after the other. Rejects with SHERD_SNAPSHOT_LOST if a shard has lost its part. */
+  async read(sink: Sink): Promise<void> {
+    for (let database = 0; database < DATABASES; database += 1) {
+      const shards = this.#shards.filter(({ keyCounts }) => keyCounts[database] !== 0);
+      await runWorkers(shards, SHARDS_AT_ONCE_MAX, async (shard) => {
+        const reader = new ShardReader(this.#store, this.#id, shard, database);
+        await reader.read(this.timeMs, sink).finally(() => reader.disconnect());
+      });
+    }
+  }
+
+  async close(): Promise<void> {
+    clearInterval(this.#renewal);
+    await Promise.race([this.#changeLease("CLOSE"), sleep(SNAPSHOT_CLOSE_MS, undefined, { ref: false })]);
+  }
+
+  /** A failure needs no handling. The next renewal repeats this one, a read reports a loss, and a lease ends by itself. */
+  #changeLease(action: "RENEW" | "CLOSE"): Promise<unknown> {
+    return this.#store.callOnce(ANY_KEY, ["SHERD.SNAPSHOT", action, this.#id]).catch(() => undefined);
+  }
+}
+
+function shardOf(store: Store, [group, slots, keyCounts, addresses]: readonly RespValue[]): Shard {
+  const announced = listOf(addresses)
+    .map(listOf)
+    .map(([host, port]) => ({ host: textOf(host), port: Number(port) }));
+  return {
+    group: Number(group),
+    slots: listOf(slots)
+      .map(listOf)
+      .map(([from, to]) => ({ from: Number(from), to: Number(to) })),
+    keyCounts: listOf(keyCounts).map(Number),
+    nodes: [...(store.isRouting ? announced : []), store.address],
+  };
+}
+
+/** Reads one database of one shard. All replicas have the same rows, so it changes to another node whenever one fails. */
+class ShardReader {
+  readonly #store: Store;
+  readonly #shard: Shard;
+  readonly #database: number;
+  /** The first arguments of each read. */
+  readonly #subject: Command;
+  /** The index of the node that is asked first. */
+  #node = 0;
+  readonly #connections: Map<Address, RespConnection> = new Map();
+  #isEnded = false;
+
+  constructor(store: Store, id: string, shard: Shard, database: number) {
+    this.#store = store;
+    this.#shard = shard;
+    this.#database = database;
+    this.#subject = [id, String(shard.group), String(database)];
+  }
+
+  async read(timeMs: number, sink: Sink): Promise<void> {
+    const database = this.#database;
+    const pages = new PageLoader((refs) => this.#readPages(refs));
+    let count = 0;
+    for (const { from, to } of this.#shard.slots) {
+      for (let next: Promise<KeyedRows> | undefined = this.#readKeys(from, to); next !== undefined; ) {
+        const found: KeyedRows = await next;
+        const last = found.rows.at(-1);
+        // The node reads the next rows while these are decoded. A failure surfaces when they are awaited.
+        next = found.complete || last === undefined ? undefined : this.#readKeys(last.slot, to, last.key);
+        next?.catch(() => undefined);
+        count += found.rows.length;
+        const rows = found.rows.map(({ slot, key, row: { kind, expiresAtMs, payload } }) => ({
+          slot,
+          key,
+          kind,
+          expiresAtMs,
+          payload,
+        }));
+        await readRows({ database, timeMs, rows, pages }, sink);
+      }
+    }
+    const expected = this.#shard.keyCounts[database];
+    if (count !== expected)
+      throw this.#failure(`It counts ${expected} keys in database ${database}, but has ${count}.`);
+  }
+
+  disconnect(): void {
+    this.#isEnded = true;
+    for (const connection of this.#connections.values()) connection.destroy();
+  }
+
+  async #readKeys(from: number, to: number, ...after: Uint8Array[]): Promise<KeyedRows> {
+    return SNAPSHOT_ROWS_CODEC.decode(await this.#call("KEYS", [String(from), String(to), ...after]));
+  }
+
+  async #readPages(refs: readonly PageRef[]): Promise<(Uint8Array | undefined)[]> {
+    const names = Buffer.allocUnsafe(refs.length * PACKED_PAGE_NAME_BYTES);
+    let at = 0;
+    for (const { slot, valueId, page } of refs)
+      at = names.writeUInt32BE(page, names.writeUIntBE(valueId, names.writeUInt16BE(slot, at), 6));
+    return SNAPSHOT_PAGES_CODEC.decode(await this.#call("PAGES", [names])).map((page) => page ?? undefined);
+  }
+
+  async #call(subcommand: string, rest: Command): Promise<Uint8Array> {
+    const reply = await this.#store.retry(() =>
+      this.#askAny(["SHERD.SNAPSHOT", subcommand, ...this.#subject, ...rest]),
+    );
+    if (reply instanceof Uint8Array) return reply;
+    if (!isLost(reply)) throw this.#failure(reply instanceof RespError ? sentence(reply.message) : "It sent no rows.");
+    throw new SherdError("SHERD_SNAPSHOT_LOST", `No reachable replica of shard ${this.#shard.group} has the snapshot.`);
+  }
+
+  /** Asks one node after the other. The snapshot counts as lost if no node that is reachable may still have it. */
+  async #askAny(command: Command): Promise<RespValue> {
+    const { nodes } = this.#shard;
+    let [lost, unavailable, failure]: [RespValue | undefined, RespValue | undefined, unknown] = [
+      undefined,
+      undefined,
+      undefined,
+    ];
+    for (let tried = 0, first = this.#node; tried < nodes.length && !this.#isEnded; tried += 1) {
+      const at = (first + tried) % nodes.length;
+      try {
+        const reply = await this.#connectionTo(nodes[at] as Address).call(command);
+        if (isLost(reply)) lost = reply;
+        else if (outageOf(reply) !== undefined) unavailable = reply;
+        else {
+          this.#node = at;
+          return reply;
+        }
+      } catch (error) {
+        if (outageOf(error) === undefined) throw error;
+        failure = error;
+      }
+    }
+    if (this.#isEnded) throw this.#failure("The reader was closed.");
+    const reply = unavailable ?? lost;
+    if (reply === undefined) throw failure;
+    return reply;
+  }
+
+  #connectionTo(node: Address): RespConnection {
+    const connection = this.#connections.get(node) ?? this.#store.connect(node, () => this.#connections.delete(node));
+    this.#connections.set(node, connection);
+    return connection;
+  }
+
+  #failure(what: string): SherdError {
+    const node = addressName(this.#shard.nodes[this.#node] as Address);
+    return new SherdError("SHERD_OPERATION_FAILED", `reading shard ${this.#shard.group} at ${node}: ${what}`);
+  }
+}
+
+const isLost = (reply: RespValue): boolean => reply instanceof RespError && reply.kind === SNAPSHOT_LOST;

@@ -1,0 +1,172 @@
+import { assert, type Slot } from "../../core/base/index.ts";
+import {
+  childrenOf,
+  type Element,
+  elementAt,
+  entryCountOf,
+  heightOf,
+  idOf,
+  type OverflowPages,
+  overflowOf,
+  PagedString,
+  pagedStringLength,
+  type Root,
+  rootsOf,
+} from "../../core/storage/btree/index.ts";
+import type { Budget } from "./budget.ts";
+import { CHUNK_BYTES, LEAVES_AT_ONCE_MAX, SMALL_PAGED_BYTES_MAX, UNSPOOLED_BYTES_MAX } from "./limits.ts";
+import type { PageLoader } from "./page-loader.ts";
+import { Unreadable } from "./source.ts";
+
+/** No leaf or inner page is larger. */
+const TREE_PAGE_BYTES = 4_096;
+const DAMAGED = "its stored pages are missing or inconsistent; `sherd check --data` tells more";
+
+const pagesIn = (loaded: ReadonlyMap<number, Uint8Array>): OverflowPages => ({
+  has: () => true,
+  read: (number) => loaded.get(number) as Uint8Array,
+  chargeCopy: () => undefined,
+});
+const NO_PAGES = pagesIn(new Map());
+
+/** The elements of a collection's first tree if they are all in its head row, and otherwise undefined. */
+export function inlineElementsOf(head: Uint8Array): Element[] | undefined {
+  const leaf = rootsOf(head)[0]?.leaf;
+  if (leaf === undefined) return undefined;
+  const elements: Element[] = [];
+  for (let entry = 0; entry < entryCountOf(leaf); entry += 1) {
+    if (overflowOf(leaf, entry) !== undefined) return undefined;
+    elements.push(elementAt(leaf, entry, NO_PAGES));
+  }
+  return elements;
+}
+
+/** Entries of leaves, and the overflow pages that they need. */
+interface EntryBatch {
+  readonly positions: (readonly [leaf: Uint8Array, entry: number])[];
+  readonly overflowPages: number[];
+  overflowBytes: number;
+}
+
+function* batchesOf(leaves: readonly Uint8Array[]): Generator<EntryBatch> {
+  let batch: EntryBatch = { positions: [], overflowPages: [], overflowBytes: 0 };
+  for (const leaf of leaves) {
+    for (let entry = 0; entry < entryCountOf(leaf); entry += 1) {
+      const overflow = overflowOf(leaf, entry);
+      batch.positions.push([leaf, entry]);
+      if (overflow === undefined) continue;
+      batch.overflowPages.push(...overflow.pages);
+      batch.overflowBytes += overflow.bytes;
+      if (batch.overflowBytes < CHUNK_BYTES) continue;
+      yield batch;
+      batch = { positions: [], overflowPages: [], overflowBytes: 0 };
+    }
+  }
+  yield batch;
+}
+
+/**
+ * Reads the pages of one stored value, with about CHUNK_BYTES of them in memory at a time. Its methods throw
+ * `Unreadable` for a damaged value. The caller must call `end`.
+ *
+ * The head row does not tell the size of a value, so many are read at once, and one that turns out to be large waits
+ * for a place in `large`.
+ */
+export class ValueWalk {
+  readonly head: Uint8Array;
+  readonly #slot: Slot;
+  readonly #loader: PageLoader;
+  readonly #large: Budget;
+  #bytes = 0;
+  #isLarge = false;
+
+  constructor(slot: Slot, head: Uint8Array, loader: PageLoader, large: Budget) {
+    this.head = head;
+    this.#slot = slot;
+    this.#loader = loader;
+    this.#large = large;
+  }
+
+  end(): void {
+    if (this.#isLarge) this.#large.leave(UNSPOOLED_BYTES_MAX);
+    this.#isLarge = false;
+  }
+
+  /** The elements of a tree, in batches. Without `inOrder`, the leaves of a large tree come in the order of the disk. */
+  async *elements(tree: number, inOrder: boolean): AsyncGenerator<Element[]> {
+    const root = rootsOf(this.head)[tree];
+    if (root === undefined) return;
+    let count = 0;
+    for await (const leaves of this.#leavesOf(root, inOrder)) {
+      for (const { positions, overflowPages, overflowBytes } of batchesOf(leaves)) {
+        const pages = await this.#load(overflowPages, overflowBytes);
+        const overflow = pagesIn(new Map(pages.map((page, at) => [overflowPages[at] as number, page])));
+        count += positions.length;
+        yield positions.map(([leaf, entry]) => elementAt(leaf, entry, overflow));
+      }
+    }
+    if (count !== root.elementCount) throw new Unreadable(DAMAGED);
+  }
+
+  /** Goes down level by level. Only the numbers of a level's pages are kept, which take a few thousandths of its size. */
+  async *#leavesOf({ leaf, page }: Root, inOrder: boolean): AsyncGenerator<readonly Uint8Array[]> {
+    const top = leaf ?? ((await this.#load([page], TREE_PAGE_BYTES))[0] as Uint8Array);
+    let numbers = heightOf(top) === 0 ? [] : childrenOf(top);
+    if (heightOf(top) === 0) yield [top];
+    for (let height = heightOf(top) - 1; height >= 0; height -= 1) {
+      if (!inOrder && numbers.length > LEAVES_AT_ONCE_MAX) numbers.sort((one, other) => one - other);
+      const below: number[] = [];
+      for (let at = 0; at < numbers.length; at += LEAVES_AT_ONCE_MAX) {
+        const some = numbers.slice(at, at + LEAVES_AT_ONCE_MAX);
+        const pages = await this.#load(some, some.length * TREE_PAGE_BYTES);
+        if (pages.some((one) => heightOf(one) !== height)) throw new Unreadable(DAMAGED);
+        if (height === 0) yield pages;
+        else for (const one of pages) below.push(...childrenOf(one));
+      }
+      numbers = below;
+    }
+  }
+
+  /** The pieces of a string that is stored in pages. */
+  async *stringPieces(): AsyncGenerator<Uint8Array> {
+    const length = pagedStringLength(this.head);
+    for (let from = 0; from < length; from += CHUNK_BYTES) {
+      const to = Math.min(length, from + CHUNK_BYTES);
+      await this.#reserve(to - from);
+      yield await this.#readRange(from, to);
+    }
+  }
+
+  /** The first attempt finds the page maps that are needed, and the second the data pages. */
+  async #readRange(from: number, to: number): Promise<Uint8Array> {
+    const loaded = new Map<number, Uint8Array>();
+    for (;;) {
+      const missing: number[] = [];
+      const page = (_valueId: number, number: number): Uint8Array | undefined => {
+        if (!loaded.has(number)) missing.push(number);
+        return loaded.get(number);
+      };
+      const bytes = new PagedString({ page, charge: () => true, allocateValueId: () => 0 }, this.head, 0).read(
+        from,
+        to,
+      );
+      if (bytes !== undefined) return bytes;
+      assert(missing.length > 0, "a string is unreadable only while pages are missing");
+      for (const [at, one] of (await this.#load(missing, 0)).entries()) loaded.set(missing[at] as number, one);
+    }
+  }
+
+  async #load(numbers: readonly number[], bytes: number): Promise<readonly Uint8Array[]> {
+    await this.#reserve(bytes);
+    const pages = await this.#loader.load(this.#slot, idOf(this.head), numbers);
+    if (pages.includes(undefined)) throw new Unreadable(DAMAGED);
+    return pages as readonly Uint8Array[];
+  }
+
+  async #reserve(bytes: number): Promise<void> {
+    this.#bytes += bytes;
+    if (this.#isLarge || this.#bytes <= SMALL_PAGED_BYTES_MAX) return;
+    await this.#large.enter(UNSPOOLED_BYTES_MAX);
+    this.#isLarge = true;
+  }
+}

@@ -1,0 +1,90 @@
+import { Budget } from "./budget.ts";
+import type { Extras } from "./extras.ts";
+import { UNSPOOLED_BYTES_MAX } from "./limits.ts";
+import {
+  chunkedLines,
+  footerLine,
+  functionLine,
+  headerLine,
+  leftOutLine,
+  recordLine,
+  scriptLine,
+  userLine,
+  VERSION,
+} from "./line.ts";
+import { type DataRecord, LeftOut, type LeftOutKey, type Sink } from "./record.ts";
+import { ChunkedValue, disposeValue } from "./value.ts";
+
+type WriteText = (text: string) => Promise<void>;
+
+/** Writes an export as JSON lines. */
+export async function writeLines(
+  write: WriteText,
+  fill: (sink: Sink) => Promise<void>,
+  extras: Extras,
+): Promise<{ readonly keys: number; readonly leftOut: LeftOut }> {
+  const sections = new SectionWriter(write);
+  await write(headerLine(VERSION.plain, 0, new Date(), extras.snapshotAtMs));
+  await fill(sections);
+  await sections.end(extras);
+  return { keys: sections.keys, leftOut: sections.leftOut };
+}
+
+/** Writes lines, and starts a new section when a line needs another database or a higher version. */
+class SectionWriter implements Sink {
+  keys = 0;
+  readonly leftOut: LeftOut = new LeftOut();
+  readonly #write: WriteText;
+  /** Keeps the lines of a chunked value together. */
+  readonly #mutex: Budget = new Budget(1);
+  #section = { version: VERSION.plain as number, database: 0, keys: 0, leftOut: new LeftOut() };
+
+  constructor(write: WriteText) {
+    this.#write = write;
+  }
+
+  async take(records: readonly DataRecord[]): Promise<void> {
+    let written = Promise.resolve();
+    await this.#mutex.run(1, async () => {
+      let text = "";
+      for (const record of records) {
+        const { value, database } = record;
+        if (value instanceof ChunkedValue && value.cost > UNSPOOLED_BYTES_MAX) {
+          await this.#write(text + this.#enter(VERSION.chunks, database));
+          text = "";
+          for (const line of chunkedLines(record, value)) await this.#write(line);
+        } else text += this.#enter(database === 0 ? VERSION.plain : VERSION.databases, database) + recordLine(record);
+        disposeValue(value);
+        this.#section.keys += 1;
+        this.keys += 1;
+      }
+      // The stream keeps the order, so the next batch need not wait for this write.
+      written = this.#write(text);
+    });
+    await written;
+  }
+
+  leaveOut(key: LeftOutKey): Promise<void> {
+    return this.#mutex.run(1, () => {
+      const text = this.#enter(VERSION.chunks, this.#section.database) + leftOutLine(key);
+      this.#section.leftOut.add(key);
+      this.leftOut.add(key);
+      return this.#write(text);
+    });
+  }
+
+  async end({ scripts, functions, users }: Extras): Promise<void> {
+    for (const text of scripts) await this.#write(this.#enter(VERSION.databases, 0) + scriptLine(text));
+    for (const line of [...functions.map(functionLine), ...users.map(userLine)])
+      await this.#write(this.#enter(VERSION.chunks, 0) + line);
+    await this.#write(footerLine(this.#section.keys, this.#section.leftOut));
+  }
+
+  /** The lines that must precede a line of this version and database. */
+  #enter(version: number, database: number): string {
+    const current = this.#section;
+    if (current.version >= version && current.database === database) return "";
+    this.#section = { version, database, keys: 0, leftOut: new LeftOut() };
+    return footerLine(current.keys, current.leftOut, true) + headerLine(version, database, new Date());
+  }
+}

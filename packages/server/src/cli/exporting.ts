@@ -1,0 +1,78 @@
+import { Option } from "commander";
+import { SherdError } from "../core/base/index.ts";
+import type { Compression, ExportFileOptions, ExportSource, Store, WrittenExport } from "./data/index.ts";
+import { stoppable } from "./interrupt.ts";
+import { type RespOptions, respAddress } from "./options.ts";
+import { startProgress } from "./progress.ts";
+import { retryOptionsOf, type TransferOptions, withProgress } from "./transfer.ts";
+
+/* What `sherd export` and `sherd backup` have in common. */
+
+export interface ExportingOptions extends RespOptions, TransferOptions {
+  readonly users?: true;
+  readonly compress?: Compression | "none";
+}
+
+const METHODS: readonly (Compression | "none")[] = ["gzip", "zstd", "xz", "bzip2", "lz4", "none"];
+
+export const compressOption = (description: string): Option =>
+  new Option("--compress <method>", description).choices(METHODS);
+
+export const usersOption = (): Option =>
+  new Option("--users", "include the ACL users, with the hashes of their passwords");
+
+/** Runs `body` with the store. With `cleansUp`, a signal makes `body` fail instead of ending the process. */
+export async function withStore<T>(
+  options: ExportingOptions,
+  cleansUp: boolean,
+  body: (store: Store) => Promise<T>,
+): Promise<T> {
+  const data = await import("./data/index.ts");
+  const store = await data.Store.open(respAddress(options), retryOptionsOf(options));
+  let isInterrupted = false;
+  const stop = (): void => {
+    isInterrupted = true;
+    store.destroy();
+  };
+  try {
+    return await (cleansUp ? stoppable(stop, () => body(store)) : body(store));
+  } catch (error) {
+    throw isInterrupted ? new SherdError("SHERD_INTERRUPTED", "The export was stopped.", { cause: error }) : error;
+  } finally {
+    store.destroy();
+  }
+}
+
+/** Runs `body` with a source. If its snapshot is lost and `mayRepeat` is set, `body` runs again with a new one. */
+export async function withSource<T>(
+  open: () => Promise<ExportSource>,
+  mayRepeat: boolean,
+  body: (source: ExportSource) => Promise<T>,
+): Promise<T> {
+  const { SNAPSHOT_ATTEMPTS_MAX } = await import("./data/index.ts");
+  for (let attempt = 1; ; attempt += 1) {
+    const source = await open();
+    try {
+      return await body(source);
+    } catch (error) {
+      const isLost = error instanceof SherdError && error.code === "SHERD_SNAPSHOT_LOST";
+      if (!isLost || !mayRepeat || attempt === SNAPSHOT_ATTEMPTS_MAX) throw error;
+      process.stderr.write(`${error.detail} The export starts again.\n`);
+    } finally {
+      await source.close();
+    }
+  }
+}
+
+/** Writes the source to a file, and shows the progress. */
+export async function writeSource(
+  source: ExportSource,
+  file: string,
+  options: ExportFileOptions,
+): Promise<WrittenExport> {
+  const data = await import("./data/index.ts");
+  const progress = startProgress("export", source.total);
+  return data
+    .writeExport(file, (sink) => source.read(withProgress(sink, progress)), { ...options, extras: source.extras })
+    .finally(() => progress.stop());
+}

@@ -1,0 +1,62 @@
+import { defineCommands, helpCommand } from "./define.ts";
+import type { CommandSpec } from "./types.ts";
+
+const OWN = { since: "", flags: ["admin", "noscript"], waits: true } as const;
+
+/** The commands that `sherd export` and `sherd backup` send. docs/formats/cross-shard.md has their replies. */
+export const backupCommands: readonly CommandSpec[] = defineCommands("server", [
+  {
+    name: "sherd.snapshot",
+    syntax: "SHERD.SNAPSHOT subcommand [argument ...]",
+    summary: "Reads the stored rows of the whole cluster as of one moment. `sherd export` uses it.",
+    since: "",
+    arity: -2,
+    flags: [],
+    subcommands: [
+      {
+        ...OWN,
+        name: "sherd.snapshot|close",
+        syntax: "SHERD.SNAPSHOT CLOSE id",
+        summary: "Releases a snapshot.",
+        arity: 3,
+      },
+      helpCommand("sherd.snapshot", ""),
+      {
+        ...OWN,
+        name: "sherd.snapshot|keys",
+        syntax: "SHERD.SNAPSHOT KEYS id shard database first-slot last-slot [after-key]",
+        summary: "Returns the next rows of keys in a range of slots.",
+        arity: -7,
+      },
+      {
+        ...OWN,
+        name: "sherd.snapshot|open",
+        syntax: "SHERD.SNAPSHOT OPEN",
+        summary: "Takes a snapshot, and returns its ID, its time and its shards.",
+        arity: 2,
+      },
+      {
+        ...OWN,
+        name: "sherd.snapshot|pages",
+        syntax: "SHERD.SNAPSHOT PAGES id shard database names",
+        summary: "Returns pages of large values.",
+        arity: 6,
+      },
+      {
+        ...OWN,
+        name: "sherd.snapshot|renew",
+        syntax: "SHERD.SNAPSHOT RENEW id",
+        summary: "Keeps a snapshot for another 5 minutes.",
+        arity: 3,
+      },
+    ],
+  },
+  {
+    ...OWN,
+    name: "sherd.lastbackup",
+    syntax: "SHERD.LASTBACKUP [unix-time-milliseconds | NOW]",
+    summary:
+      "Returns the time of the cluster's last backup, or nil. With an argument, it records a later backup first.",
+    arity: -1,
+  },
+]);

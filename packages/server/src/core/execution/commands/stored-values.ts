@@ -1,0 +1,23 @@
+import { ByteReader, type Slot } from "../../base/index.ts";
+import { NO_STORE, TreeValue } from "../../storage/btree/index.ts";
+import { ID_BYTES } from "./streams/id.ts";
+import { STREAM } from "./streams/stream.ts";
+
+/* Decoders of stored elements (docs/formats/values.md), for programs that read rows without running commands. */
+
+export { expiryOfField, headerBytesOf } from "./collections/hash-value.ts";
+export { scoreOfKey } from "./collections/score.ts";
+export { decodeFields } from "./streams/entry.ts";
+export { decodeGroupRecord, type GroupRecord } from "./streams/groups.ts";
+
+export interface StreamCounters {
+  readonly lastId: Uint8Array;
+  readonly maxDeletedId: Uint8Array;
+  /** The number of entries ever added. */
+  readonly added: number;
+}
+
+export function streamCountersOf(head: Uint8Array): StreamCounters {
+  const input = new ByteReader(new TreeValue(STREAM.shapes, head, NO_STORE, 0 as Slot).typeData);
+  return { lastId: input.take(ID_BYTES), maxDeletedId: input.take(ID_BYTES), added: input.u64() };
+}

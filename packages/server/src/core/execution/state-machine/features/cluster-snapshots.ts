@@ -1,0 +1,65 @@
+import { DATABASES } from "../../../base/index.ts";
+import { bulk, NOT_RESIDENT, OK, type Reply } from "../../commands/index.ts";
+import {
+  SHARD_SNAPSHOT_CODEC,
+  SNAPSHOT_STEP_CODEC,
+  SnapshotAction,
+  type SnapshotStep,
+} from "../cluster-snapshot-format.ts";
+import type { CommandState } from "../command-state.ts";
+import type { ShardFeature } from "../feature.ts";
+import { withDecoded } from "../two-phase/handler.ts";
+import { LOCK_CODEC, type Lock } from "../two-phase/operations.ts";
+import { compareBatchIds } from "../two-phase/wire.ts";
+import type { ParticipantFeature } from "./participant.ts";
+
+const NO_STEPS: readonly SnapshotStep[] = [];
+
+/**
+ * A shard's side of a cluster snapshot (docs/inside/cross-shard.md). The only replicated effect is a lock on the whole
+ * shard. Each replica pins its own rows, and may lose them, so no reply depends on a pin.
+ */
+export class ClusterSnapshotFeature implements ShardFeature<"snapshot"> {
+  readonly #state: CommandState;
+  readonly #participant: ParticipantFeature;
+  #steps: SnapshotStep[] = [];
+
+  constructor(state: CommandState, participant: ParticipantFeature) {
+    this.#state = state;
+    this.#participant = participant;
+  }
+
+  readonly operations: ShardFeature<"snapshot">["operations"] = {
+    snapshot: ({ args }) => withDecoded(SNAPSHOT_STEP_CODEC, args[0] as Uint8Array, (step) => this.#apply(step)),
+  };
+
+  /**
+   * Returns the steps of the entry that has just been applied. The rows are those of a snapshot only while its lock is
+   * held, so a `take` is dropped if the same entry has released the lock.
+   */
+  takeSteps(): readonly SnapshotStep[] {
+    if (this.#steps.length === 0) return NO_STEPS;
+    const { held } = this.#state.participant;
+    const steps = this.#steps;
+    this.#steps = [];
+    return steps.filter(
+      ({ action, id }) => action !== SnapshotAction.take || (held !== undefined && compareBatchIds(held.id, id) === 0),
+    );
+  }
+
+  #apply(step: SnapshotStep): Reply | typeof NOT_RESIDENT {
+    const reply = step.action === SnapshotAction.take ? this.#lock(step) : OK;
+    if (reply !== NOT_RESIDENT && reply.type !== "error") this.#steps.push(step);
+    return reply;
+  }
+
+  #lock({ id }: SnapshotStep): Reply | typeof NOT_RESIDENT {
+    const lock: Lock = { batch: id, keys: [], isWholeShard: true, listed: [] };
+    const reply = this.#participant.lock(lock, LOCK_CODEC.encode(lock));
+    if (reply === NOT_RESIDENT || reply.type === "error") return reply;
+    const { keyspace, context, counts, databases, ownership } = this.#state;
+    const keyCounts = Array.from({ length: DATABASES }, (_, database) => counts.keysIn(databases.numberOf(database)));
+    const part = { group: keyspace.group, logTimeMs: context.nowMs, slots: ownership.report.owned, keyCounts };
+    return bulk(SHARD_SNAPSHOT_CODEC.encode(part));
+  }
+}

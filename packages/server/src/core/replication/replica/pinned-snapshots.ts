@@ -1,0 +1,128 @@
+import { DATABASES, mark } from "../../base/index.ts";
+import type { Env } from "../../env/index.ts";
+import { bulk, errorReply, type Reply } from "../../execution/commands/index.ts";
+import {
+  type BatchId,
+  SNAPSHOT_LOST,
+  SNAPSHOT_PAGES_CODEC,
+  SNAPSHOT_ROWS_CODEC,
+  SnapshotAction,
+  type SnapshotRead,
+  type SnapshotStep,
+  type StateMachine,
+} from "../../execution/state-machine/index.ts";
+import type { Keyspace, PinnedRows, Store } from "../../storage/store/index.ts";
+
+/** Pinned rows keep overwritten values on disk, so they are released this long after their reader was last heard of. */
+export const SNAPSHOT_LEASE_MS = 300_000;
+/** The cluster snapshots that a replica keeps. A further one replaces the one whose lease ends first. */
+export const PINNED_SNAPSHOTS_MAX = 8;
+
+const LOST = errorReply(
+  SNAPSHOT_LOST,
+  "The replica does not have this snapshot: it was closed or has expired, or the replica has restarted. Ask another replica, or open a new snapshot",
+);
+
+interface PinServices {
+  readonly env: Pick<Env, "monotonicMs">;
+  readonly store: Pick<Store, "pinRows">;
+}
+
+interface Pin {
+  /** The store's number of each of the clients' databases. */
+  readonly databases: readonly number[];
+  /** Undefined until the flush has ended. */
+  rows: PinnedRows | undefined;
+  /** The reads that wait for the flush. */
+  readonly waiting: (() => void)[];
+  untilMs: number;
+}
+
+const nameOf = ({ term, counter }: BatchId): string => `${term}-${counter}`;
+
+/**
+ * One replica's rows for cluster snapshots (docs/inside/cross-shard.md). Every replica pins them at the same log
+ * position, so a reader can change to another replica at any time. Pins do not survive a restart.
+ */
+export class PinnedSnapshots {
+  /** No entry may be applied, because the next flush has to capture the present rows. */
+  awaitsFlush = false;
+  readonly #node: PinServices;
+  readonly #keyspace: Keyspace;
+  readonly #pins: Map<string, Pin> = new Map();
+
+  constructor(node: PinServices, keyspace: Keyspace) {
+    this.#node = node;
+    this.#keyspace = keyspace;
+  }
+
+  /** Must be called between entries, with a step of the entry that was applied last. */
+  follow({ action, id }: SnapshotStep, stateMachine: StateMachine): void {
+    const name = nameOf(id);
+    if (action === SnapshotAction.close) this.#release(name);
+    else if (this.#renew(name) === undefined && action === SnapshotAction.take) this.#take(name, stateMachine);
+  }
+
+  #take(name: string, { keyspace }: StateMachine): void {
+    const [oldest] = this.#pins.keys();
+    if (oldest !== undefined && this.#pins.size >= PINNED_SNAPSHOTS_MAX) this.#release(oldest);
+    const databases = Array.from({ length: DATABASES }, (_, database) => keyspace.database(database).number);
+    const pin: Pin = { databases, rows: undefined, waiting: [], untilMs: 0 };
+    this.#pins.set(name, pin);
+    this.#renew(name);
+    this.awaitsFlush = true;
+    this.#node.store.pinRows(this.#keyspace, (rows) => {
+      if (this.#pins.get(name) !== pin) return rows.close();
+      pin.rows = rows;
+      for (const read of pin.waiting.splice(0)) read();
+    });
+  }
+
+  /** Also moves the pin to the end of the map, which is thus ordered by the ends of the leases. */
+  #renew(name: string): Pin | undefined {
+    const pin = this.#pins.get(name);
+    if (pin === undefined) return undefined;
+    pin.untilMs = this.#node.env.monotonicMs() + SNAPSHOT_LEASE_MS;
+    this.#pins.delete(name);
+    this.#pins.set(name, pin);
+    return pin;
+  }
+
+  #release(name: string): void {
+    const pin = this.#pins.get(name);
+    if (pin === undefined) return;
+    this.#pins.delete(name);
+    pin.rows?.close();
+    for (const read of pin.waiting.splice(0)) read();
+  }
+
+  /** `done` may be called before this method returns. */
+  read(read: SnapshotRead, done: (reply: Reply) => void): void {
+    const pin = this.#renew(nameOf(read.id));
+    if (pin === undefined) {
+      mark("replica: cluster snapshot is not pinned");
+      return done(LOST);
+    }
+    if (pin.rows === undefined) {
+      pin.waiting.push(() => this.read(read, done));
+      return;
+    }
+    const database = pin.databases[read.database] as number;
+    if ("pages" in read)
+      pin.rows.pages(database, read.pages, (pages) => done(pages ? bulk(SNAPSHOT_PAGES_CODEC.encode(pages)) : LOST));
+    else
+      pin.rows.keys(database, read.slots, read.after, (rows) =>
+        done(rows ? bulk(SNAPSHOT_ROWS_CODEC.encode(rows)) : LOST),
+      );
+  }
+
+  tick(nowMs: number): void {
+    for (const [name, { untilMs }] of this.#pins) if (untilMs <= nowMs) this.#release(name);
+  }
+
+  /** The rows are being discarded or replaced. */
+  close(): void {
+    this.awaitsFlush = false;
+    for (const name of this.#pins.keys()) this.#release(name);
+  }
+}

@@ -1,0 +1,162 @@
+import { DATABASES, type GroupId, LEVEL_NEWEST, latin1, SherdError, SLOT_COUNT, slot } from "../../base/index.ts";
+import {
+  AsyncReply,
+  array,
+  bulkText,
+  type CommandSpec,
+  err,
+  errorReply,
+  integer,
+  NOT_AN_INTEGER,
+  type NodeHandlers,
+  OK,
+  type Reply,
+  SYNTAX_ERROR,
+} from "../../execution/commands/index.ts";
+import {
+  type BatchId,
+  CLUSTER_SNAPSHOT_CODEC,
+  type ClusterSnapshot,
+  decodePageNames,
+  type RowSelection,
+  SNAPSHOT,
+  SNAPSHOT_FLUSH,
+  SNAPSHOT_LOST,
+  SNAPSHOT_OPEN,
+  SNAPSHOT_PAGES_MAX,
+  SNAPSHOT_READ,
+  SNAPSHOT_READ_CODEC,
+  SNAPSHOT_STEP_CODEC,
+  SnapshotAction,
+} from "../../execution/state-machine/index.ts";
+import type { NodeApi } from "../../node/index.ts";
+import { allShardsOf, coordinatorOf, membersOf, type ShardInfo } from "../../replication/cluster/index.ts";
+
+const NO_SLOT = slot(0);
+const TOKEN_BYTES = 16;
+
+const NOT_UPGRADED = err(new SherdError("SHERD_LEVEL_NOT_YET", "A snapshot needs format level 3.").message);
+const BAD_ID = err("the ID of the snapshot is not one that SHERD.SNAPSHOT OPEN returns");
+const BAD_PAGES = err(`the names must be those of 1 to ${SNAPSHOT_PAGES_MAX} pages, in ascending order`);
+const NO_SHARD = errorReply(SNAPSHOT_LOST, "The cluster has no such shard");
+
+type Args = readonly Uint8Array[];
+type RandomBytes = (count: number) => Uint8Array;
+
+function numberOf(bytes: Uint8Array | undefined, end: number): number | undefined {
+  const text = bytes !== undefined && bytes.length <= 15 ? latin1(bytes) : "";
+  return /^\d+$/.test(text) && Number(text) < end ? Number(text) : undefined;
+}
+
+function idOf(bytes: Uint8Array | undefined): BatchId | undefined {
+  const match = /^(\d{1,15})-(\d{1,15})$/.exec(latin1(bytes?.subarray(0, 32) ?? new Uint8Array(0)));
+  return match === null ? undefined : { term: Number(match[1]), counter: Number(match[2]) };
+}
+
+/** A shard that has given all its slots away may still hold a part of a snapshot. */
+const shardsWithRows = ({ map }: NodeApi): ShardInfo[] =>
+  allShardsOf(map).filter(({ group }) => group !== coordinatorOf(map));
+
+/** Sends a request to the leaders of these shards, and gives the first error, or OK. */
+function sendToAll(
+  node: NodeApi,
+  shards: readonly ShardInfo[],
+  message: { readonly spec: CommandSpec; readonly args: Args },
+  done: (reply: Reply) => void,
+): void {
+  let open = shards.length;
+  let result: Reply = OK;
+  const complete = (reply: Reply): void => {
+    if (reply.type === "error" && result === OK) result = reply;
+    open -= 1;
+    if (open === 0) done(result);
+  };
+  for (const { group } of shards)
+    node.execute({ ...message, slot: NO_SLOT, shard: group, redirect: false, stale: false, complete });
+}
+
+/** The leaders flush first. The flush that captures the snapshot, for which writes wait, is then a small one. */
+function open(node: NodeApi, randomBytes: RandomBytes): Reply | AsyncReply {
+  if (coordinatorOf(node.map) === undefined) return NOT_UPGRADED;
+  const later = new AsyncReply();
+  const complete = (reply: Reply): void =>
+    later.complete(reply.type === "bulk" ? describe(node, CLUSTER_SNAPSHOT_CODEC.decode(reply.bytes)) : reply);
+  sendToAll(node, node.map.shards, { spec: SNAPSHOT_FLUSH, args: [] }, (flushed) => {
+    if (flushed !== OK) return later.complete(flushed);
+    const args = [randomBytes(TOKEN_BYTES)];
+    node.coordinate({ spec: SNAPSHOT_OPEN, args, slot: NO_SLOT, redirect: false, stale: false, complete });
+  });
+  return later;
+}
+
+function describe(node: NodeApi, { id, timeMs, shards }: ClusterSnapshot): Reply {
+  const described = shards.map(({ group, slots, keyCounts }) =>
+    array([
+      integer(group),
+      array(slots.map(({ from, to }) => array([integer(from), integer(to)]))),
+      array(keyCounts.map(integer)),
+      addressesOf(node, group),
+    ]),
+  );
+  return array([bulkText(`${id.term}-${id.counter}`), integer(timeMs), integer(LEVEL_NEWEST), array(described)]);
+}
+
+/** The cluster ports of the nodes that have a replica of the shard, the leader's first. */
+function addressesOf(node: NodeApi, group: GroupId): Reply {
+  const leader = node.leaderOf(group)?.node;
+  const ids = membersOf(node.map, group).map((member) => member.node);
+  ids.sort((one, other) => Number(other === leader) - Number(one === leader));
+  const addresses = ids.flatMap((id) => node.map.nodes.get(id)?.addresses ?? []);
+  return array(addresses.map(({ host, clusterPort }) => array([bulkText(host), integer(clusterPort)])));
+}
+
+function changeLease(node: NodeApi, action: number, args: Args): Reply | AsyncReply {
+  const id = idOf(args[0]);
+  if (id === undefined) return BAD_ID;
+  if (coordinatorOf(node.map) === undefined) return NOT_UPGRADED;
+  const later = new AsyncReply();
+  const message = { spec: SNAPSHOT, args: [SNAPSHOT_STEP_CODEC.encode({ action, id })] };
+  sendToAll(node, shardsWithRows(node), message, (reply) => later.complete(reply));
+  return later;
+}
+
+/** Reads from this node's replica if that has the snapshot, and otherwise from the shard's leader. */
+function read(node: NodeApi, args: Args, selection: RowSelection): Reply | AsyncReply {
+  const [id, group, database] = [idOf(args[0]), numberOf(args[1], 2 ** 32), numberOf(args[2], DATABASES)];
+  if (id === undefined) return BAD_ID;
+  if (group === undefined || database === undefined) return NOT_AN_INTEGER;
+  if (coordinatorOf(node.map) === undefined) return NOT_UPGRADED;
+  const shard = shardsWithRows(node).find((one) => one.group === group)?.group;
+  if (shard === undefined) return NO_SHARD;
+  const later = new AsyncReply();
+  const encoded = [SNAPSHOT_READ_CODEC.encode({ id, database, ...selection })];
+  const send = (stale: boolean): void => {
+    const complete = (reply: Reply): void =>
+      stale && reply.type === "error" && reply.kind === SNAPSHOT_LOST ? send(false) : later.complete(reply);
+    node.execute({ spec: SNAPSHOT_READ, args: encoded, slot: NO_SLOT, shard, redirect: false, stale, complete });
+  };
+  send(true);
+  return later;
+}
+
+function readKeys(node: NodeApi, args: Args): Reply | AsyncReply {
+  const [from, to] = [numberOf(args[3], SLOT_COUNT), numberOf(args[4], SLOT_COUNT)];
+  if (args.length > 6) return SYNTAX_ERROR;
+  if (from === undefined || to === undefined || from > to) return NOT_AN_INTEGER;
+  if ((args[5]?.length ?? 0) > node.requestLimits.keyBytesMax) return SYNTAX_ERROR;
+  return read(node, args, { slots: { from, to }, after: args[5] });
+}
+
+function readPages(node: NodeApi, args: Args): Reply | AsyncReply {
+  const pages = decodePageNames(args[3] as Uint8Array);
+  return pages === undefined ? BAD_PAGES : read(node, args, { pages });
+}
+
+/** The subcommands of SHERD.SNAPSHOT. The caller must check that the user may read all keys. */
+export const snapshotHandlers = (node: NodeApi, randomBytes: RandomBytes): NodeHandlers<unknown> => ({
+  "sherd.snapshot|close": (args) => changeLease(node, SnapshotAction.close, args),
+  "sherd.snapshot|keys": (args) => readKeys(node, args),
+  "sherd.snapshot|open": () => open(node, randomBytes),
+  "sherd.snapshot|pages": (args) => readPages(node, args),
+  "sherd.snapshot|renew": (args) => changeLease(node, SnapshotAction.renew, args),
+});

@@ -1,0 +1,42 @@
+import type { Slot, SlotRange } from "../../base/index.ts";
+import type { Row } from "./row.ts";
+
+export interface KeyedRow {
+  readonly slot: Slot;
+  readonly key: Uint8Array;
+  readonly row: Row;
+}
+
+export interface KeyedRows {
+  readonly rows: readonly KeyedRow[];
+  /** False if the range may have further keys. */
+  readonly complete: boolean;
+}
+
+/** A B+tree page. `name` is the value id and the page number. */
+export interface PageName {
+  readonly slot: Slot;
+  readonly name: Uint8Array;
+}
+
+/**
+ * The keys and pages of a keyspace as one flush has left them, read from an engine snapshot. Databases have the store's
+ * numbers, and slots are plain hash slots. A read gives undefined once the rows are closed or have turned out to be
+ * corrupt. It may call `done` before it returns.
+ */
+export interface PinnedRows {
+  /** Reads the next keys of a range, ordered by slot and key. `after` is a key of the range's first slot. */
+  keys(
+    database: number,
+    slots: SlotRange,
+    after: Uint8Array | undefined,
+    done: (found: KeyedRows | undefined) => void,
+  ): void;
+  /** Reads the first of these pages, at least one. They must be in ascending order. A missing page is null. */
+  pages(
+    database: number,
+    names: readonly PageName[],
+    done: (pages: readonly (Uint8Array | null)[] | undefined) => void,
+  ): void;
+  close(): void;
+}
