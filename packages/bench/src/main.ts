@@ -1,6 +1,7 @@
 /**
  * npm run bench -- PROGRAM [OPTIONS] runs one of these benchmarks.
  *
+ *   published   sherd beside Valkey and etcd: the figures of the README and of docs/run/performance.md
  *   cluster     three nodes on this host under redis-benchmark
  *   redis       this build compared with Redis Cluster
  *   cross-shard transactions and BullMQ over several shards, and their effect on single-key commands
@@ -20,6 +21,7 @@
  *   raft-core   the Raft library alone
  */
 const PROGRAMS: Readonly<Record<string, string>> = {
+  published: "./published/main.js",
   cluster: "./cluster/main.js",
   redis: "./redis/main.js",
   "cross-shard": "./cross-shard/main.js",

@@ -1,6 +1,6 @@
 import { RespConnection } from "@sherd/client";
 import { RespError, textSlot } from "@sherd/client/protocol";
-import { afterSeconds, closedLoop } from "@sherd/testkit";
+import { afterSeconds, closedLoop, type LoadResult } from "@sherd/testkit";
 import { slotsOf } from "../redis/load.ts";
 
 export const HOST = "127.0.0.1";
@@ -47,7 +47,7 @@ export async function measure(
   operation: Operation,
   connections: number,
   seconds: number,
-): Promise<Rate> {
+): Promise<LoadResult> {
   const opened = await Promise.all(
     Array.from({ length: connections }, (_, at) =>
       RespConnection.open({ host: HOST, port: ports[at % ports.length] as number }),

@@ -101,6 +101,11 @@ export class LoadGenerator {
     );
   }
 
+  /** Sends all commands to one port, as plain clients do. */
+  static plain(port: number, keys: number): LoadGenerator {
+    return new LoadGenerator([{ port, keys: Array.from({ length: keys }, (_, number) => number) }], 1);
+  }
+
   /** Writes every element of every key once. `membersAtOnce` is the number of elements per command. */
   async fill(tests: readonly Test[], membersAtOnce: number): Promise<void> {
     const perKey = Math.ceil(this.#members / membersAtOnce);

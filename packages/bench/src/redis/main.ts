@@ -10,7 +10,7 @@
  * - `--only` selects the tests whose names start with one of the given prefixes.
  * - `--bystander` reports the p99 of a second client, which sends one command at a time during the load.
  *
- * Requires redis-server and redis-cli (Debian: redis-server). Prints the table for docs/run/performance.md: the medians
+ * Requires redis-server and redis-cli (Debian: redis-server). Prints a table of the medians
  * over all rounds, with each ratio computed within its round.
  */
 
@@ -24,7 +24,7 @@ import { wholeNumber } from "../options.ts";
 import { withCluster } from "../with-cluster.ts";
 import type { BystanderTask } from "./bystander.ts";
 import { type Measured, withLoad } from "./load.ts";
-import { RedisCluster } from "./redis-cluster.ts";
+import { RedisServers } from "./servers.ts";
 import { MEMBERS_AT_ONCE_MAX, STRING_FILLING, STRING_TESTS, type Test, typeFilling, typeTests } from "./tests.ts";
 
 const { values } = parseArgs({
@@ -68,10 +68,10 @@ type Round = readonly [sherd: Result, redis: Result];
 
 const bystander = values.bystander ? new Worker(new URL("bystander.js", import.meta.url)) : undefined;
 await withCluster({}, async (sherd) => {
-  const redis = await RedisCluster.start(join(sherd.directory, "redis"));
+  const redis = await RedisServers.cluster("redis", join(sherd.directory, "redis"));
   const targets: Target[] = [
     { port: sherd.firstNode.clusterPort, processIds: sherd.pids },
-    { port: redis.clusterPort, processIds: redis.processIds() },
+    { port: redis.port, processIds: redis.processIds() },
   ];
   try {
     await compare(targets);

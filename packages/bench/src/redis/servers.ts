@@ -1,0 +1,117 @@
+import { type ChildProcess, execFile, spawn } from "node:child_process";
+import { once } from "node:events";
+import { mkdirSync } from "node:fs";
+import { join } from "node:path";
+import { setTimeout as delay } from "node:timers/promises";
+import { promisify } from "node:util";
+import { freePorts } from "@sherd/testkit";
+
+const run = promisify(execFile);
+const HOST = "127.0.0.1";
+const CLUSTER_SERVERS = 6;
+const START_MS_MAX = 30_000;
+const POLL_MS = 100;
+
+type Options = Readonly<Record<string, string | number>>;
+
+/** The prefix of the programs' names: `redis-server` and `redis-cli`, or Valkey's. */
+export type Flavor = "redis" | "valkey";
+
+/** Redis or Valkey servers on this host. Every write is synced before its reply, and replicated asynchronously. */
+export class RedisServers {
+  /** The port of the first primary. */
+  readonly port: number;
+  readonly #servers: readonly ChildProcess[];
+
+  private constructor(port: number, servers: readonly ChildProcess[]) {
+    this.port = port;
+    this.#servers = servers;
+  }
+
+  /** Starts a cluster of three primaries with one replica each. */
+  static async cluster(flavor: Flavor, data: string): Promise<RedisServers> {
+    const busPorts = await freePorts(CLUSTER_SERVERS);
+    const options = busPorts.map((busPort) => ({ "cluster-enabled": "yes", "cluster-port": busPort }));
+    return RedisServers.#start(flavor, data, options, async (ports) => {
+      const nodes = ports.map((port) => `${HOST}:${port}`);
+      await run(`${flavor}-cli`, ["--cluster", "create", ...nodes, "--cluster-replicas", "1", "--cluster-yes"]);
+      for (const port of ports) await until(flavor, port, ["cluster", "info"], "cluster_state:ok");
+    });
+  }
+
+  /** Starts one primary with one replica. */
+  static pair(flavor: Flavor, data: string): Promise<RedisServers> {
+    return RedisServers.#start(flavor, data, [{}, {}], async (ports) => {
+      const [primary, replica] = ports as [number, number];
+      await until(flavor, replica, ["replicaof", HOST, String(primary)], "OK");
+      await until(flavor, replica, ["info", "replication"], "master_link_status:up");
+    });
+  }
+
+  static async #start(
+    flavor: Flavor,
+    data: string,
+    options: readonly Options[],
+    connect: (ports: readonly number[]) => Promise<void>,
+  ): Promise<RedisServers> {
+    const ports = await freePorts(options.length);
+    const servers = ports.map((port, at) => startServer(flavor, data, port, options[at] as Options));
+    const started = new RedisServers(ports[0] as number, servers);
+    try {
+      // Check the process ids, so that no unrelated server is joined.
+      for (const [at, port] of ports.entries()) {
+        await until(flavor, port, ["info", "server"], `process_id:${servers[at]?.pid}\r`);
+      }
+      await connect(ports);
+      return started;
+    } catch (error) {
+      await started.stop();
+      throw error;
+    }
+  }
+
+  processIds(): number[] {
+    return this.#servers.map((server) => server.pid as number);
+  }
+
+  async stop(): Promise<void> {
+    const running = this.#servers.filter((server) => server.pid !== undefined && server.exitCode === null);
+    const ended = running.map((server) => once(server, "exit"));
+    for (const server of running) server.kill("SIGTERM");
+    await Promise.all(ended);
+  }
+}
+
+function startServer(flavor: Flavor, data: string, port: number, more: Options): ChildProcess {
+  const directory = join(data, String(port));
+  mkdirSync(directory, { recursive: true });
+  const options = {
+    port,
+    bind: HOST,
+    dir: directory,
+    appendonly: "yes",
+    appendfsync: "always",
+    save: "",
+    "repl-diskless-sync-delay": 0,
+    ...more,
+  };
+  const args = Object.entries(options).flatMap(([name, value]) => [`--${name}`, String(value)]);
+  const server = spawn(`${flavor}-server`, args, { stdio: "ignore" });
+  // If spawning fails, for example because Redis is not installed, `until` times out and reports the failure.
+  server.on("error", () => undefined);
+  return server;
+}
+
+/** Polls until the client's output contains `expected`. On timeout, throws an error with the last output. */
+async function until(flavor: Flavor, port: number, command: readonly string[], expected: string): Promise<void> {
+  const endMs = Date.now() + START_MS_MAX;
+  for (;;) {
+    const output = await run(`${flavor}-cli`, ["-p", String(port), ...command]).then(
+      ({ stdout }) => stdout,
+      (error: Error) => error.message,
+    );
+    if (output.includes(expected)) return;
+    if (Date.now() >= endMs) throw new Error(`${flavor}-server at port ${port} does not serve: ${output.trim()}`);
+    await delay(POLL_MS);
+  }
+}
