@@ -23,7 +23,7 @@ test("the pages show medians, and the median of the rounds' ratios", () => {
   expect(pages.get("README.md")).toContain("| plain client: SET | 2,000/s | 4,000/s | 400/s |");
   expect(pages.get("docs/run/performance.md")).toContain("| SET | 2,000/s | 4,000/s | 400/s | 0.30 |");
   expect(pages.get("docs/run/performance.md")).toContain("| sherd | 20 ms | 10 ms | 30 ms | 3 |");
-  expect(pages.get("docs/run/performance.svg")).toContain(">0.10 (400/s)<");
+  expect([...pages].find(([path]) => path.endsWith(".svg"))?.[1]).toContain(">0.10 (400/s)<");
 });
 
 test.runIf(existsSync(ROOT + RESULTS_FILE))(

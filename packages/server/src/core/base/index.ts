@@ -30,6 +30,7 @@ export {
   u32At,
   u64At,
 } from "./bytes.ts";
+export { cachedChecksum } from "./checksum-cache.ts";
 export { crc32 } from "./crc32.ts";
 export { digitsOf, putDigits } from "./digits.ts";
 export { DurationHistogram } from "./duration-histogram.ts";
@@ -58,4 +59,4 @@ export { BumpAllocator, smallBytes, smallCopy } from "./small-buffers.ts";
 export * from "./string-limits.ts";
 export { keyOfMapKey, latin1, latin1Bytes, mapKeyOf, utf8, utf8Bytes } from "./text.ts";
 export * from "./work-limits.ts";
-export { ZeroCopyWriter } from "./zero-copy-writer.ts";
+export { REFERENCED_BYTES_MIN, ZeroCopyWriter } from "./zero-copy-writer.ts";

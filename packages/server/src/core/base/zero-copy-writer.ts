@@ -1,7 +1,7 @@
 import { ByteWriter } from "./bytes.ts";
 
 /** Below this size, copying a value is faster than writing it out as a separate part. */
-const REFERENCED_BYTES_MIN = 64 * 1024;
+export const REFERENCED_BYTES_MIN: number = 16 * 1024;
 
 /**
  * A writer that references large values instead of copying them, for vectored writes. Copying 8 MiB takes 2 ms, and

@@ -22,7 +22,7 @@ const HEARTBEAT_TICKS = 2;
 /**
  * Payloads of at least this size go to the `PayloadStore`. For smaller ones, copying is cheaper than the bookkeeping.
  */
-const RAFT_KEPT_BYTES_MIN = 64 * KIB;
+const RAFT_KEPT_BYTES_MIN = 16 * KIB;
 
 /** The options that production nodes use. */
 export const RAFT_CORE_OPTIONS: RaftCoreOptions = {

@@ -192,3 +192,29 @@ test("a message with a lower queue limit is dropped where others are accepted, b
   expect(queue.push(new Uint8Array(400), 1_000)).toBe(true);
   expect(queue.push(new Uint8Array(400), 1_000)).toBe(false);
 });
+
+test("a large part that is sent to several peers is checksummed once, and shares a frame with other messages", () => {
+  const payload = Uint8Array.from({ length: 40_000 }, (_, at) => at * 7);
+  const parts = [Uint8Array.of(1), payload, Uint8Array.of(2), payload];
+  let checkedBytes = 0;
+  const checksum = (bytes: Uint8Array, seed?: number): number => {
+    checkedBytes += bytes.length;
+    return crc32(bytes, seed);
+  };
+  for (const queue of [new FrameQueue({ checksum }), new FrameQueue({ checksum })]) {
+    // What a closed connection leaves behind must not affect the next frame.
+    queue.push(parts);
+    queue.clear();
+    const written: Uint8Array[] = [];
+    for (const message of [Uint8Array.of(3), parts, parts]) queue.push(message);
+    drainInto(queue, written, () => true);
+    queue.push(Uint8Array.of(4));
+    drainInto(queue, written, () => true);
+    expect(written).toHaveLength(2);
+    const hex = (messages: Uint8Array[]): string[] => messages.map((bytes) => Buffer.from(bytes).toString("hex"));
+    expect(hex(readAll(join(written), []))).toEqual(
+      hex([Uint8Array.of(3), join(parts), join(parts), Uint8Array.of(4)]),
+    );
+  }
+  expect(checkedBytes).toBeLessThan(payload.length + 1_000);
+});

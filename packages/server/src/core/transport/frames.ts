@@ -1,9 +1,11 @@
 import {
   assert,
   ByteWriter,
+  cachedChecksum,
   EMPTY_BYTES,
   PEER_FRAME_BYTES_TARGET,
   PEER_QUEUE_BYTES_MAX,
+  REFERENCED_BYTES_MIN,
   UNSHARED_MESSAGE_BYTES_MIN,
   u32At,
 } from "../base/index.ts";
@@ -54,6 +56,9 @@ export class FrameQueue {
   readonly #env: Checksummer;
   /** The frame being built: header, kind, then messages. */
   #open: ByteWriter = emptyFrame();
+  /** The checksum of the open frame's body up to the offset `#checkedTo`. */
+  #checksum = 0;
+  #checkedTo = FRAME_HEADER_BYTES;
   /** Complete frames that the connection could not accept yet. A large frame is stored as its separate parts. */
   #waiting: Uint8Array[] = [];
   #waitingBytes = 0;
@@ -84,10 +89,41 @@ export class FrameQueue {
     const waiting = this.bytes;
     if (waiting > 0 && waiting + size > queuedBytesMax) return false;
     if (this.#open.length > FRAME_START && this.#open.length + size > PEER_FRAME_BYTES_TARGET) this.#setAside();
-    if (!(message instanceof Uint8Array)) this.#pushUncopied(message, length);
-    else if (lasts && length >= UNCOPIED_BYTES_MIN) this.#pushUncopied([message], length);
-    else this.#open.block(message);
+    if (message instanceof Uint8Array) {
+      if (lasts && length >= UNCOPIED_BYTES_MIN) this.#pushUncopied([message], length);
+      else this.#open.block(message);
+    } else if (length >= UNCOPIED_BYTES_MIN) this.#pushUncopied(message, length);
+    else this.#pushParts(message, length);
     return true;
+  }
+
+  /** Copies the parts, which costs less than a write for each. The checksums of large ones may be known already. */
+  #pushParts(parts: readonly Uint8Array[], length: number): void {
+    this.#open.u32(length);
+    for (const part of parts) {
+      if (part.length >= REFERENCED_BYTES_MIN) {
+        this.#checksum = cachedChecksum(this.#env, part, this.#checksumSoFar());
+        this.#checkedTo = this.#open.length + part.length;
+      }
+      this.#open.bytes(part);
+    }
+  }
+
+  #checksumSoFar(): number {
+    const rest = this.#open.view(this.#checkedTo);
+    return rest.length === 0 ? this.#checksum : this.#env.checksum(rest, this.#checksum);
+  }
+
+  /** Fills in the header of the open frame, which the caller must then reset or replace. */
+  #endOpenFrame(): void {
+    this.#open.patchU32(0, this.#open.length - FRAME_HEADER_BYTES);
+    this.#open.patchU32(4, this.#checksumSoFar());
+    this.#forgetChecksum();
+  }
+
+  #forgetChecksum(): void {
+    this.#checksum = 0;
+    this.#checkedTo = FRAME_HEADER_BYTES;
   }
 
   /** Queues the message without copying, in a frame of its own: first the headers, then the parts. */
@@ -97,7 +133,7 @@ export class FrameQueue {
     start.u32(length);
     start.patchU32(0, start.length - FRAME_HEADER_BYTES + length);
     let checksum = this.#env.checksum(start.raw.subarray(FRAME_HEADER_BYTES, start.length));
-    for (const part of parts) checksum = this.#env.checksum(part, checksum);
+    for (const part of parts) checksum = cachedChecksum(this.#env, part, checksum);
     start.patchU32(4, checksum);
     this.#wait(start.view());
     for (const part of parts) this.#wait(part);
@@ -111,7 +147,7 @@ export class FrameQueue {
       if (!stream.writeFrame(frame)) return;
     }
     if (this.#open.length === FRAME_START) return;
-    endFrame(this.#open, 0, this.#env);
+    this.#endOpenFrame();
     const taken = stream.writeFrame(this.#open.view());
     if (taken && this.#open.raw.length <= BUFFER_BYTES_KEPT) {
       resetFrame(this.#open);
@@ -136,12 +172,13 @@ export class FrameQueue {
     this.#waiting = [];
     this.#waitingBytes = 0;
     this.#lent = undefined;
+    this.#forgetChecksum();
     if (this.#open.raw.length <= BUFFER_BYTES_KEPT) resetFrame(this.#open);
     else this.#open = emptyFrame();
   }
 
   #setAside(): void {
-    endFrame(this.#open, 0, this.#env);
+    this.#endOpenFrame();
     this.#wait(this.#open.view());
     this.#open = this.#spare ?? emptyFrame();
     this.#spare = undefined;

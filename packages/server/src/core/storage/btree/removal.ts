@@ -14,7 +14,7 @@ import {
   subtreeCountAt,
   without,
 } from "./page.ts";
-import { copyOf } from "./page-allocator.ts";
+import { allocatePage, copyOf } from "./page-allocator.ts";
 import { PageEdit } from "./page-edit.ts";
 import { prefetchSiblings } from "./read-ahead.ts";
 import { removing, shouldMerge, UNDERFULL_DIVISOR } from "./small-edits.ts";
@@ -33,6 +33,8 @@ type Left = "nothing" | "little" | "enough";
 export abstract class TreeWithRemoval extends Cursor<ValuePages> {
   /** True if this command created the current root page, and so may modify it in place. */
   #ownsRoot = false;
+  /** After `editLeavesInPlace`: the leaves that were copied for editing, each with a buffer that it can grow into. */
+  #drafts: Map<number, { page: Uint8Array; readonly buffer: Uint8Array }> | undefined = undefined;
 
   constructor(pages: ValuePages, shape: Shape, rootNumber: number, root: Uint8Array | undefined, count: number) {
     super(pages, shape, rootNumber, root ?? emptyPage(0, shape.keyBytes), count);
@@ -119,10 +121,33 @@ export abstract class TreeWithRemoval extends Cursor<ValuePages> {
   }
 
   protected editLeaf(edit: PageEdit): void {
-    const { number, page } = edit;
-    if (number === this.rootNumber || this.pages.isOwn(number)) return this.put(number, edit.applyToCopy(page));
+    const { number } = edit;
+    if (number === this.rootNumber || this.pages.isOwn(number)) return this.put(number, this.#edited(edit));
     edit.keep();
     this.edit(edit);
+  }
+
+  /**
+   * From now on a leaf is copied once, instead of for each change. The caller must not use a view of a key or value
+   * after the next change, and must not pass one to a change.
+   */
+  editLeavesInPlace(): void {
+    this.#drafts ??= new Map();
+  }
+
+  #edited(edit: PageEdit): Uint8Array {
+    const { number, page, after } = edit;
+    if (this.#drafts === undefined) return edit.applyToCopy(page);
+    let draft = this.#drafts.get(number);
+    if (draft?.page !== page || after > draft.buffer.length) {
+      const buffer = allocatePage(Math.max(page.length, after, this.shape.leafBytes));
+      buffer.set(page);
+      draft = { page: buffer, buffer };
+      this.#drafts.set(number, draft);
+    }
+    edit.applyInPlace(draft.buffer);
+    if (draft.page.length !== after) draft.page = draft.buffer.subarray(0, after);
+    return draft.page;
   }
 
   /** Adds `delta` to the element count of the path's entry at this depth. */

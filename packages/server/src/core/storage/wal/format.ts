@@ -1,6 +1,7 @@
 import {
   ByteReader,
   type ByteWriter,
+  cachedChecksum,
   crc32,
   EMPTY_BYTES,
   type GroupId,
@@ -139,7 +140,11 @@ export function finishFrame(
   writer.patchU32(FRAME_FIRST_LIVE_AT, frame.firstLive);
   let checksum: number | undefined;
   for (const part of writer.parts()) {
-    checksum = env.checksum(checksum === undefined ? part.subarray(FRAME_LENGTH_AT, part.length) : part, checksum);
+    checksum = cachedChecksum(
+      env,
+      checksum === undefined ? part.subarray(FRAME_LENGTH_AT, part.length) : part,
+      checksum,
+    );
   }
   writer.patchU32(0, checksum as number);
   const padding = alignFrame(length) - length;
@@ -250,7 +255,7 @@ export function writeRemove(writer: ByteWriter, group: GroupId): void {
 
 /** Writes an entry. It has its own checksum, because it is later read without the rest of its frame. */
 export function writeEntry(writer: ByteWriter, entry: Entry, env: Checksum): void {
-  writer.u32(env.checksum(entry.data));
+  writer.u32(cachedChecksum(env, entry.data));
   writer.u32(entry.data.length);
   writer.u64(entry.index);
   writer.u64(entry.term);

@@ -35,6 +35,7 @@ function setFields(context: CommandContext, slot: Slot, args: Args): number {
   const hash = Hash.of(context, slot, arg(args, 0));
   let added = 0;
   const fields = args.filter((_, at) => at % 2 === 1);
+  if (fields.length > 1) hash.tree.editLeavesInPlace();
   eachMember(hash, fields, (field, at) => {
     if (hash.set(field, arg(args, 2 + at * 2), 0)) added += 1;
   });

@@ -6,8 +6,11 @@ import { At, capacityBits, expiryAt, FIRST_WORD, Flag, HEAD_WORDS, payloadAt, si
 
 /** The flush number of blocks whose rows came from the engine or are already flushed. */
 const CLEAN = 0;
-/** A payload of at least this share of a block gets its own buffer, so it is not copied when its row moves. */
-const EXTERNAL_SHARE = 1 / 32;
+/**
+ * A payload of at least this share of a block gets its own buffer, or it would leave much of a block unused. Blocks are
+ * reused, whereas V8 runs a full garbage collection for every 64 MiB of buffers that have lived for a while.
+ */
+const EXTERNAL_SHARE = 5 / 32;
 
 /** Selects the kind of block for a row: unflushed changes, or cached rows that the engine also has. */
 export type Target = "changes" | "clean";
