@@ -1,0 +1,93 @@
+{{/* The name of the StatefulSet. It is short enough for the suffixes of pods, jobs and services. */}}
+{{- define "sherd.fullname" -}}
+{{- ternary .Release.Name (printf "%s-sherd" .Release.Name) (contains "sherd" .Release.Name) | trunc 40 | trimSuffix "-" -}}
+{{- end -}}
+
+{{/* The DNS domain of the pods, which the headless Service provides. */}}
+{{- define "sherd.domain" -}}
+{{ include "sherd.fullname" . }}-nodes.{{ .Release.Namespace }}.svc.{{ .Values.clusterDomain }}
+{{- end -}}
+
+{{/* The DNS name for clients. */}}
+{{- define "sherd.service" -}}
+{{ include "sherd.fullname" . }}.{{ .Release.Namespace }}.svc.{{ .Values.clusterDomain }}
+{{- end -}}
+
+{{- define "sherd.image" -}}
+{{ .Values.image.repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}
+{{- end -}}
+
+{{/* Not empty if clients connect with TLS. */}}
+{{- define "sherd.clientTls" -}}
+{{- if and .Values.tls.existingSecret .Values.tls.clients }}true{{ end -}}
+{{- end -}}
+
+{{- define "sherd.labels" -}}
+app.kubernetes.io/name: sherd
+app.kubernetes.io/instance: {{ .Release.Name | quote }}
+{{- end -}}
+
+{{/* Selects the nodes, and not the pods of backups. */}}
+{{- define "sherd.nodeLabels" -}}
+{{ include "sherd.labels" . }}
+app.kubernetes.io/component: node
+{{- end -}}
+
+{{/* The fields that the pods of nodes and backups have in common. */}}
+{{- define "sherd.pod" -}}
+automountServiceAccountToken: false
+enableServiceLinks: false
+securityContext:
+  runAsNonRoot: true
+  runAsUser: 1000
+  runAsGroup: 1000
+  fsGroup: 1000
+  fsGroupChangePolicy: OnRootMismatch
+  seccompProfile:
+    type: RuntimeDefault
+{{- with .Values.image.pullSecrets }}
+imagePullSecrets: {{ toJson . }}
+{{- end }}
+{{- with .Values.nodeSelector }}
+nodeSelector: {{ toJson . }}
+{{- end }}
+{{- with .Values.tolerations }}
+tolerations: {{ toJson . }}
+{{- end }}
+{{- end -}}
+
+{{- define "sherd.container" -}}
+image: {{ include "sherd.image" . | quote }}
+imagePullPolicy: {{ .Values.image.pullPolicy }}
+securityContext:
+  allowPrivilegeEscalation: false
+  readOnlyRootFilesystem: true
+  capabilities:
+    drop: [ALL]
+{{- end -}}
+
+{{- define "sherd.password" -}}
+valueFrom:
+  secretKeyRef:
+    name: {{ .Values.auth.existingSecret | quote }}
+    key: {{ .Values.auth.passwordKey | quote }}
+{{- end -}}
+
+{{/* Rejects values with which the nodes would not start. */}}
+{{- define "sherd.check" -}}
+{{- if not (or .Values.insecure (and .Values.auth.existingSecret .Values.tls.existingSecret)) -}}
+{{- fail "Set auth.existingSecret and tls.existingSecret. On a trusted network you may set insecure=true instead." -}}
+{{- end -}}
+{{- if lt (int .Values.replicaCount) (int .Values.bootstrap.nodes) -}}
+{{- fail "replicaCount must be at least bootstrap.nodes. For a new cluster of one node, set bootstrap.nodes and bootstrap.replicas to 1." -}}
+{{- end -}}
+{{- if gt (int .Values.bootstrap.replicas) (int .Values.bootstrap.nodes) -}}
+{{- fail "bootstrap.replicas must be at most bootstrap.nodes." -}}
+{{- end -}}
+{{- if not (has .Values.antiAffinity (list "required" "preferred")) -}}
+{{- fail "antiAffinity must be required or preferred." -}}
+{{- end -}}
+{{- if not (or (dig "limits" "memory" "" .Values.resources) .Values.settings.memoryMib) -}}
+{{- fail "Set resources.limits.memory or settings.memoryMib. A node would otherwise take half of its host's memory." -}}
+{{- end -}}
+{{- end -}}

@@ -1,0 +1,28 @@
+{{- include "sherd.check" . -}}
+{{- $name := include "sherd.fullname" . -}}
+{{- $domain := include "sherd.domain" . -}}
+
+{{- /* The id is derived, not random, so that every rendering gives the same one. */ -}}
+{{- $cluster := dict "cluster" (sha1sum $domain) "shards" (int .Values.bootstrap.shards) "replicas" (int .Values.bootstrap.replicas) -}}
+{{- $nodes := list -}}
+{{- range until (int .Values.bootstrap.nodes) -}}
+{{- $nodes = append $nodes (dict "name" (printf "%s-%d" $name .) "host" (printf "%s-%d.%s" $name . $domain)) -}}
+{{- end -}}
+{{- $_ := set $cluster "nodes" $nodes -}}
+{{- if .Values.bootstrap.done }}{{ $_ := set $cluster "begun" true }}{{ end -}}
+
+{{- $settings := dict "cluster" "cluster.json" "data" "/var/lib/sherd" "listen" "0.0.0.0" "insecure" .Values.insecure -}}
+{{- if .Values.tls.existingSecret -}}
+{{- $_ := merge $settings (dict "peerTlsCert" "/etc/sherd-tls/tls.crt" "peerTlsKey" "/etc/sherd-tls/tls.key" "peerTlsCa" "/etc/sherd-tls/ca.crt") -}}
+{{- end -}}
+{{- if include "sherd.clientTls" . -}}
+{{- $_ := merge $settings (dict "tlsCert" "/etc/sherd-tls/tls.crt" "tlsKey" "/etc/sherd-tls/tls.key") -}}
+{{- end -}}
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: {{ $name }}
+  labels: {{- include "sherd.labels" . | nindent 4 }}
+data:
+  cluster.json: | {{- toPrettyJson $cluster | nindent 4 }}
+  sherd.yaml: | {{- mergeOverwrite $settings .Values.settings | toYaml | nindent 4 }}

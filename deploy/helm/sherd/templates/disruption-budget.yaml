@@ -1,0 +1,10 @@
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  name: {{ include "sherd.fullname" . }}
+  labels: {{- include "sherd.labels" . | nindent 4 }}
+spec:
+  # Any two nodes may hold two of a shard's three replicas.
+  maxUnavailable: 1
+  selector:
+    matchLabels: {{- include "sherd.nodeLabels" . | nindent 6 }}

@@ -1,0 +1,32 @@
+{{- if .Values.serviceMonitor.enabled -}}
+apiVersion: monitoring.coreos.com/v1
+kind: ServiceMonitor
+metadata:
+  name: {{ include "sherd.fullname" . }}
+  labels:
+    {{- include "sherd.labels" . | nindent 4 }}
+    {{- with .Values.serviceMonitor.labels }}
+    {{- toYaml . | nindent 4 }}
+    {{- end }}
+spec:
+  # Only the headless Service has these labels. It also lists the nodes that are not ready.
+  selector:
+    matchLabels: {{- include "sherd.nodeLabels" . | nindent 6 }}
+  endpoints:
+    - port: http
+      path: /metrics
+      interval: {{ .Values.serviceMonitor.interval }}
+      {{- if include "sherd.clientTls" . }}
+      scheme: https
+      tlsConfig:
+        serverName: {{ include "sherd.service" . }}
+        ca:
+          secret: { name: {{ .Values.tls.existingSecret | quote }}, key: ca.crt }
+      {{- end }}
+      {{- if .Values.auth.existingSecret }}
+      {{- $secret := required "Set serviceMonitor.credentialsSecret, because the metrics need a password." .Values.serviceMonitor.credentialsSecret | quote }}
+      basicAuth:
+        username: { name: {{ $secret }}, key: username }
+        password: { name: {{ $secret }}, key: password }
+      {{- end }}
+{{- end }}

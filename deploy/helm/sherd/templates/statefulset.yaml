@@ -1,0 +1,130 @@
+{{- $name := include "sherd.fullname" . -}}
+{{- $domain := include "sherd.domain" . -}}
+{{- $scheme := ternary "HTTPS" "HTTP" (not (empty (include "sherd.clientTls" .))) -}}
+apiVersion: apps/v1
+kind: StatefulSet
+metadata:
+  name: {{ $name }}
+  labels: {{- include "sherd.labels" . | nindent 4 }}
+spec:
+  serviceName: {{ $name }}-nodes
+  replicas: {{ int .Values.replicaCount }}
+  # No node is ready until a quorum runs, so the pods must start together. Updates still replace one pod at a time.
+  podManagementPolicy: Parallel
+  minReadySeconds: 10
+  selector:
+    matchLabels: {{- include "sherd.nodeLabels" . | nindent 6 }}
+  template:
+    metadata:
+      labels: {{- include "sherd.nodeLabels" . | nindent 8 }}
+      annotations:
+        checksum/settings: {{ toJson (list .Values.settings .Values.insecure .Values.tls) | sha256sum }}
+        {{- with .Values.podAnnotations }}
+        {{- toYaml . | nindent 8 }}
+        {{- end }}
+    spec:
+      {{- include "sherd.pod" . | nindent 6 }}
+      {{- with .Values.priorityClassName }}
+      priorityClassName: {{ . | quote }}
+      {{- end }}
+      terminationGracePeriodSeconds: 60
+      affinity:
+        podAntiAffinity:
+          {{- if eq .Values.antiAffinity "required" }}
+          requiredDuringSchedulingIgnoredDuringExecution:
+            - topologyKey: kubernetes.io/hostname
+              labelSelector:
+                matchLabels: {{- include "sherd.nodeLabels" . | nindent 18 }}
+          {{- else }}
+          preferredDuringSchedulingIgnoredDuringExecution:
+            - weight: 100
+              podAffinityTerm:
+                topologyKey: kubernetes.io/hostname
+                labelSelector:
+                  matchLabels: {{- include "sherd.nodeLabels" . | nindent 20 }}
+          {{- end }}
+      topologySpreadConstraints:
+        - topologyKey: topology.kubernetes.io/zone
+          maxSkew: 1
+          whenUnsatisfiable: ScheduleAnyway
+          labelSelector:
+            matchLabels: {{- include "sherd.nodeLabels" . | nindent 14 }}
+      containers:
+        - name: sherd
+          {{- include "sherd.container" . | nindent 10 }}
+          # Pods that the cluster file does not list join the cluster. The others ignore --join, except as an address.
+          command: [sherd, node, --config, /etc/sherd/sherd.yaml, --name, $(POD_NAME), --host, $(POD_NAME).{{ $domain }}, --join, "{{ $name }}-0.{{ $domain }}:7100"]
+          env:
+            - name: POD_NAME
+              valueFrom:
+                fieldRef:
+                  fieldPath: metadata.name
+            # Kubernetes 1.35 and newer copy this label from the host. Without it the node has no zone.
+            - name: SHERD_ZONE
+              valueFrom:
+                fieldRef:
+                  fieldPath: metadata.labels['topology.kubernetes.io/zone']
+            {{- if .Values.auth.existingSecret }}
+            - name: SHERD_REQUIRE_PASS
+              {{- include "sherd.password" . | nindent 14 }}
+            # Commands that are run with `kubectl exec` sign in with this variable.
+            - name: SHERD_PASSWORD
+              {{- include "sherd.password" . | nindent 14 }}
+            {{- end }}
+          ports:
+            - { name: resp, containerPort: 6379 }
+            - { name: cluster, containerPort: 7379 }
+            - { name: grpc, containerPort: 7000 }
+            - { name: peer, containerPort: 7100 }
+            - { name: http, containerPort: 7080 }
+          startupProbe:
+            httpGet: { path: /healthz, port: http, scheme: {{ $scheme }} }
+            periodSeconds: 2
+            failureThreshold: 300
+          # Liveness does not depend on a quorum, and allows for a long command, which blocks the node.
+          livenessProbe:
+            httpGet: { path: /healthz, port: http, scheme: {{ $scheme }} }
+            periodSeconds: 10
+            timeoutSeconds: 10
+            failureThreshold: 12
+          readinessProbe:
+            httpGet: { path: /readyz, port: http, scheme: {{ $scheme }} }
+            periodSeconds: 3
+            timeoutSeconds: 5
+            failureThreshold: 3
+          lifecycle:
+            # The Service stops sending new clients during this time. SIGTERM then makes the node transfer its leaderships.
+            preStop:
+              exec:
+                command: [sleep, "5"]
+          resources: {{ toJson .Values.resources }}
+          volumeMounts:
+            - { name: data, mountPath: /var/lib/sherd }
+            - { name: config, mountPath: /etc/sherd, readOnly: true }
+            - { name: tmp, mountPath: /tmp }
+            {{- if .Values.tls.existingSecret }}
+            - { name: tls, mountPath: /etc/sherd-tls, readOnly: true }
+            {{- end }}
+      volumes:
+        - name: config
+          configMap:
+            name: {{ $name }}
+        - name: tmp
+          emptyDir: {}
+        {{- with .Values.tls.existingSecret }}
+        - name: tls
+          secret:
+            secretName: {{ . | quote }}
+            defaultMode: 288 # 0440 in octal
+        {{- end }}
+  volumeClaimTemplates:
+    - metadata:
+        name: data
+      spec:
+        accessModes: [ReadWriteOnce]
+        {{- with .Values.persistence.storageClass }}
+        storageClassName: {{ . | quote }}
+        {{- end }}
+        resources:
+          requests:
+            storage: {{ .Values.persistence.size }}

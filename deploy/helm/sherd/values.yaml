@@ -1,0 +1,76 @@
+# docs/run/kubernetes.md explains these values.
+
+image:
+  # Build deploy/Dockerfile, and push the image to your registry.
+  repository: sherd
+  # The default is the chart's appVersion.
+  tag: ""
+  pullPolicy: IfNotPresent
+  pullSecrets: []
+
+# The number of pods. Further pods join by themselves. Read the manual before you lower it.
+replicaCount: 3
+
+# The cluster as it is first created. Never change `nodes`, `shards` or `replicas` afterwards: the nodes would refuse to start.
+bootstrap:
+  nodes: 3
+  shards: 5
+  replicas: 3
+  # Set this once the cluster runs. Pods that have all lost their volumes then wait, instead of forming an empty cluster.
+  done: false
+
+auth:
+  # A Secret with the initial password of the default user.
+  existingSecret: ""
+  passwordKey: password
+
+tls:
+  # A Secret with tls.crt, tls.key and ca.crt, as cert-manager writes it. It protects the traffic between the nodes.
+  existingSecret: ""
+  # Whether the client ports and the HTTP port use TLS as well.
+  clients: true
+
+# Allows running without a password or without TLS. Any pod that can reach the nodes can then read and change all data.
+insecure: false
+
+# A node's memory budget is three quarters of the memory limit.
+resources:
+  requests:
+    cpu: "1"
+    memory: 2Gi
+  limits:
+    memory: 2Gi
+
+persistence:
+  size: 20Gi
+  storageClass: ""
+
+# Further settings for every node, by their names in docs/run/configuration.md.
+settings: {}
+
+# `required` gives every pod a host of its own. `preferred` is for test clusters with fewer hosts than pods.
+antiAffinity: required
+nodeSelector: {}
+tolerations: []
+priorityClassName: ""
+podAnnotations: {}
+clusterDomain: cluster.local
+
+backup:
+  enabled: false
+  schedule: "17 3 * * *"
+  keep: 7
+  # A PersistentVolumeClaim for the backups. The chart does not create it, so that uninstalling cannot delete them.
+  existingClaim: ""
+  resources:
+    requests:
+      memory: 512Mi
+    limits:
+      memory: 1Gi
+
+serviceMonitor:
+  enabled: false
+  interval: 30s
+  labels: {}
+  # A Secret with the `username` and `password` of a user who may run INFO. It is needed if the cluster has a password.
+  credentialsSecret: ""

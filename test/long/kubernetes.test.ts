@@ -1,0 +1,163 @@
+/** Renders the Helm chart, and runs its commands and probes as processes. It needs `helm` on the PATH, but no Kubernetes. */
+import { readdirSync, rmSync } from "node:fs";
+import type { SherdProcess } from "@sherd/testkit";
+import { expect, test } from "vitest";
+import { STOP_MS_MAX } from "../../packages/server/src/daemon/limits.ts";
+import type { ClusterStatus } from "../../packages/server/src/daemon/status-summary.ts";
+import { TestAuthority } from "../../packages/server/src/platform/tls/testing/authority.ts";
+import { run } from "../harness/external-programs.ts";
+import { CHART, type Manifest, render, settingsOf } from "../harness/kubernetes/chart.ts";
+import { Kubelet } from "../harness/kubernetes/kubelet.ts";
+import { eventually } from "../harness/wait.ts";
+
+const hasHelm = (await run("helm", ["version"])).code === 0;
+const NO_HELM = "not run: helm is not on the PATH";
+const SECURE = ["auth.existingSecret=password", "tls.existingSecret=certificate"];
+const BACKUP = ["backup.enabled=true", "backup.existingClaim=backups"];
+const MONITOR = ["serviceMonitor.enabled=true", "serviceMonitor.credentialsSecret=prometheus"];
+const SERVICE = "db-sherd.test.svc.cluster.local";
+const DOMAIN = "db-sherd-nodes.test.svc.cluster.local";
+const WAIT_MS = 120_000;
+
+test("the chart passes Helm's linter, and rejects values that cannot work", async ({ skip }) => {
+  if (!hasHelm) skip(NO_HELM);
+  for (const values of [
+    ["insecure=true", "antiAffinity=preferred", ...BACKUP],
+    [...SECURE, ...BACKUP, ...MONITOR],
+  ]) {
+    const { code, output } = await run("helm", ["lint", "--strict", CHART, ...settingsOf(values)]);
+    expect(code, output).toBe(0);
+  }
+  const all = await render(...SECURE, ...BACKUP, ...MONITOR);
+  expect(Object.keys(all).sort().join(" ")).toBe(
+    "ConfigMap CronJob PodDisruptionBudget Service ServiceMonitor StatefulSet",
+  );
+  const { terminationGracePeriodSeconds } = all["StatefulSet"]?.spec.template.spec as unknown as Record<string, number>;
+  expect(terminationGracePeriodSeconds).toBeGreaterThan(5 + STOP_MS_MAX / 1_000);
+  await expect(render()).rejects.toThrow("Set auth.existingSecret and tls.existingSecret");
+  await expect(render(...SECURE, "replicaCount=2")).rejects.toThrow("at least bootstrap.nodes");
+  await expect(render(...SECURE, "resources=null")).rejects.toThrow("Set resources.limits.memory");
+  await expect(render(...SECURE, "backup.enabled=true")).rejects.toThrow("Set backup.existingClaim");
+});
+
+test("more pods and `bootstrap.done` restart no pod", async ({ skip }) => {
+  if (!hasHelm) skip(NO_HELM);
+  const [before, after] = [await render(...SECURE), await render(...SECURE, "replicaCount=9", "bootstrap.done=true")];
+  expect(after["StatefulSet"]?.spec.template).toEqual(before["StatefulSet"]?.spec.template);
+  const fileOf = ({ ConfigMap }: typeof before): object => JSON.parse(ConfigMap?.data?.["cluster.json"] as string);
+  expect(fileOf(after)).toEqual({ ...fileOf(before), begun: true });
+});
+
+/** The pods of a release. Pod 0 has the first zone, and so on; pod 3 shares the zone of pod 0. */
+async function release(values: readonly string[]) {
+  const manifests = await render(...values, "settings.memoryMib=512");
+  const authority = await TestAuthority.create();
+  const { cert, key } = await authority.make("sherd", { hosts: [SERVICE, `*.${DOMAIN}`] });
+  const kubelet = new Kubelet(manifests["ConfigMap"] as Manifest, {
+    password: { password: "a #password" },
+    certificate: { "tls.crt": cert, "tls.key": key, "ca.crt": authority.text },
+  });
+  const { spec } = (manifests["StatefulSet"] as Manifest).spec.template;
+  const running = new Map<number, { readonly child: SherdProcess; readonly address: number }>();
+  const podOf = (ordinal: number) => running.get(ordinal) as NonNullable<ReturnType<typeof running.get>>;
+  const probe = (which: Parameters<Kubelet["probe"]>[1], ordinal: number): Promise<boolean> =>
+    kubelet.probe(spec.containers[0], which, podOf(ordinal).address);
+  const tls = values.includes("insecure=true") ? [] : ["--ca", "/etc/sherd-tls/ca.crt"];
+  return {
+    manifests,
+    kubelet,
+    probe,
+    child: (ordinal: number): SherdProcess => podOf(ordinal).child,
+    start(ordinal: number, address: number): void {
+      const name = `db-sherd-${ordinal}`;
+      kubelet.publish(`${name}.${DOMAIN}`, address);
+      if (ordinal === 0) kubelet.publish(SERVICE, address);
+      running.set(ordinal, { child: kubelet.start(spec, { name, address, zone: `zone-${ordinal % 3}` }), address });
+    },
+    async ready(...ordinals: readonly number[]): Promise<void> {
+      for (const ordinal of ordinals) {
+        const { child } = podOf(ordinal);
+        const hasEnded = async (): Promise<true | undefined> =>
+          !child.running || (await probe("readinessProbe", ordinal)) || undefined;
+        await eventually(`pod ${ordinal}`, WAIT_MS, hasEnded);
+        expect(child.running, child.output).toBe(true);
+      }
+    },
+    async exec(...args: readonly string[]): Promise<string> {
+      const command = ["sherd", ...args, "--host", SERVICE, ...tls];
+      const child = kubelet.start(spec, { name: "exec", address: 1, command });
+      expect((await child.exited).code, child.output).toBe(0);
+      return child.output;
+    },
+  };
+}
+
+test("pods bootstrap, change addresses, join, lose a volume, leave, and are backed up", { timeout: 900_000 }, async ({
+  skip,
+}) => {
+  if (!hasHelm) skip(NO_HELM);
+  const pods = await release([...SECURE, ...BACKUP]);
+  const status = async (): Promise<ClusterStatus> => JSON.parse(await pods.exec("status", "--json")) as ClusterStatus;
+
+  // A pod is alive, but not ready, without a quorum.
+  pods.start(0, 10);
+  await eventually("the startup probe", WAIT_MS, async () => (await pods.probe("startupProbe", 0)) || undefined);
+  expect([await pods.probe("livenessProbe", 0), await pods.probe("readinessProbe", 0)]).toEqual([true, false]);
+  pods.start(1, 11);
+  pods.start(2, 12);
+  await pods.ready(0, 1, 2);
+  await pods.exec("set", "key", "value");
+
+  // A rolling update gives every pod a new address. After a total outage, each gets the former address of another.
+  for (const ordinal of [2, 1, 0]) {
+    expect(await pods.child(ordinal).signal("SIGTERM")).toEqual({ code: 0, signal: null });
+    pods.start(ordinal, 20 + ordinal);
+    await pods.ready(ordinal);
+  }
+  await Promise.all([0, 1, 2].map((ordinal) => pods.child(ordinal).signal("SIGKILL")));
+  for (const ordinal of [0, 1, 2]) pods.start(ordinal, 20 + ((ordinal + 1) % 3));
+  await pods.ready(0, 1, 2);
+  expect(await pods.exec("get", "key")).toBe("value\n");
+
+  // A fourth pod joins, and takes replicas only from the pod in its zone.
+  pods.start(3, 33);
+  await pods.ready(3);
+  await pods.exec("wait", "--ready");
+  const grown = await status();
+  expect(grown.nodes.map(({ zone }) => zone)).toEqual(["zone-0", "zone-1", "zone-2", "zone-0"]);
+  expect(grown.nodes.map(({ replicas }) => replicas).sort()).toEqual([3, 4, 7, 7]);
+
+  // A pod with an empty volume is rejected until the operator replaces it, and then has a new node id.
+  await pods.child(1).signal("SIGKILL");
+  rmSync(pods.kubelet.volumeOf("db-sherd-1", "data"), { recursive: true });
+  pods.start(1, 41);
+  expect((await pods.child(1).exited).code).toBe(3);
+  expect(pods.child(1).output).toContain("sherd cluster replace db-sherd-1");
+  await pods.exec("cluster", "replace", "db-sherd-1");
+  pods.start(1, 42);
+  await pods.ready(1);
+  await pods.exec("wait", "--ready");
+  const idOf = ({ nodes }: ClusterStatus): string | undefined => nodes.find(({ name }) => name === "db-sherd-1")?.id;
+  expect([idOf(grown), undefined]).not.toContain(idOf(await status()));
+
+  await pods.exec("cluster", "remove", "db-sherd-3");
+  expect((await pods.child(3).exited).code).toBe(3);
+  await pods.exec("wait", "--ready");
+  expect(await pods.exec("get", "key")).toBe("value\n");
+
+  const job = pods.kubelet.start((pods.manifests["CronJob"] as Manifest).spec.jobTemplate.spec.template.spec, {
+    name: "job",
+    address: 50,
+  });
+  expect((await job.exited).code, job.output).toBe(0);
+  expect(readdirSync(pods.kubelet.volumeOf("job", "backups"))).not.toEqual([]);
+});
+
+test("without certificates, a pod joins because it has the cluster file", async ({ skip }) => {
+  if (!hasHelm) skip(NO_HELM);
+  const pods = await release(["insecure=true", "bootstrap.nodes=1", "bootstrap.replicas=1", "bootstrap.shards=1"]);
+  pods.start(0, 60);
+  pods.start(1, 61);
+  await pods.ready(0, 1);
+  expect(await pods.exec("status")).toMatch(/db-sherd-1 +zone-1 /);
+});
