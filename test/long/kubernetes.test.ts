@@ -32,7 +32,7 @@ test("the chart passes Helm's linter, and rejects values that cannot work", asyn
   expect(Object.keys(all).sort().join(" ")).toBe(
     "ConfigMap CronJob PodDisruptionBudget Service ServiceMonitor StatefulSet",
   );
-  const { terminationGracePeriodSeconds } = all["StatefulSet"]?.spec.template.spec as unknown as Record<string, number>;
+  const { terminationGracePeriodSeconds } = (all["StatefulSet"] as Manifest).spec.template.spec;
   expect(terminationGracePeriodSeconds).toBeGreaterThan(5 + STOP_MS_MAX / 1_000);
   await expect(render()).rejects.toThrow("Set auth.existingSecret and tls.existingSecret");
   await expect(render(...SECURE, "replicaCount=2")).rejects.toThrow("at least bootstrap.nodes");
@@ -117,7 +117,7 @@ test("pods bootstrap, change addresses, join, lose a volume, leave, and are back
   await Promise.all([0, 1, 2].map((ordinal) => pods.child(ordinal).signal("SIGKILL")));
   for (const ordinal of [0, 1, 2]) pods.start(ordinal, 20 + ((ordinal + 1) % 3));
   await pods.ready(0, 1, 2);
-  expect(await pods.exec("get", "key")).toBe("value\n");
+  expect(await pods.exec("get", "key")).toBe("value");
 
   // A fourth pod joins, and takes replicas only from the pod in its zone.
   pods.start(3, 33);
@@ -143,7 +143,7 @@ test("pods bootstrap, change addresses, join, lose a volume, leave, and are back
   await pods.exec("cluster", "remove", "db-sherd-3");
   expect((await pods.child(3).exited).code).toBe(3);
   await pods.exec("wait", "--ready");
-  expect(await pods.exec("get", "key")).toBe("value\n");
+  expect(await pods.exec("get", "key")).toBe("value");
 
   const job = pods.kubelet.start((pods.manifests["CronJob"] as Manifest).spec.jobTemplate.spec.template.spec, {
     name: "job",

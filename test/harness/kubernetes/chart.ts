@@ -26,6 +26,7 @@ interface Probe {
 }
 
 export interface PodSpec {
+  readonly terminationGracePeriodSeconds?: number;
   readonly containers: readonly [Container];
   readonly volumes: readonly {
     readonly name: string;

@@ -87,7 +87,7 @@ valueFrom:
 {{- if not (has .Values.antiAffinity (list "required" "preferred")) -}}
 {{- fail "antiAffinity must be required or preferred." -}}
 {{- end -}}
-{{- if not (or (dig "limits" "memory" "" .Values.resources) .Values.settings.memoryMib) -}}
+{{- if not (or (dig "limits" "memory" "" (.Values.resources | default dict)) .Values.settings.memoryMib) -}}
 {{- fail "Set resources.limits.memory or settings.memoryMib. A node would otherwise take half of its host's memory." -}}
 {{- end -}}
 {{- end -}}
