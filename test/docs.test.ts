@@ -6,7 +6,7 @@ import { expect, test } from "vitest";
 
 const root = fileURLToPath(new URL("..", import.meta.url));
 const NOT_OURS = new Set([".git", "data", "dist", "node_modules", "program", "target", "tmp", "vendor", "wasm"]);
-const BINARY_OR_LONG = new Set([".hex", ".wasm", ".patch", ".tgz"]);
+const BINARY_OR_LONG = new Set([".hex", ".wasm", ".patch", ".png", ".tgz"]);
 
 function* filesIn(directory: string): Generator<string> {
   for (const entry of readdirSync(directory, { withFileTypes: true })) {

@@ -223,6 +223,8 @@ describe("on one cluster", () => {
     await go(page, "Overview");
     await expectText(card(page, "Requests"), /All\s+[1-9]/);
     await expectText(card(page, "Latency"), /Median\s+[\d.]+ ms/);
+    expect(await call("SHERD.LASTBACKUP", `${Date.now() - 600_000}`)).toBe("OK");
+    await expectText(page.locator(".tiles"), /Last backup\s+10 min ago/);
     await checkLayout(page, "overview");
   });
 

@@ -9,7 +9,7 @@ import { combined, extended, fittingPeriodMs, NO_SERIES } from "./series.ts";
 const anyBytes = fc.oneof(
   fc.uint8Array({ maxLength: 40 }),
   fc.string({ unit: "binary" }).map(utf8Bytes),
-  fc.string({ unit: fc.constantFrom(...'\\xn41"\r\n') }).map(utf8Bytes),
+  fc.string({ unit: fc.constantFrom(...'\\xn41"\r\n'.split("")) }).map(utf8Bytes),
 );
 
 test("any bytes return from their escaped form, their plain form and a printed reply, and none is invisible", () => {

@@ -35,7 +35,11 @@ export function memberSteps(action: MemberAction, { name }: NodeSummary, view: C
   const led = hosted.filter(({ leader }) => leader === name).length;
   return [
     `${name} hands over ${copies}. Each is copied to the node with the fewest replicas that lacks it, among ${others.map((node) => node.name).join(", ")}.`,
-    ...(led === 0 ? [] : [`Other nodes take over ${counted(led, "leadership")}. Clients are served meanwhile.`]),
+    ...(led === 0
+      ? []
+      : [
+          `Other nodes become the leaders of the ${counted(led, "group")} that it leads. Clients are served meanwhile.`,
+        ]),
     action === "drain"
       ? `${name} stays in the cluster without replicas, until you choose Fill.`
       : `${name} leaves the cluster for good, and its process exits.`,

@@ -6,7 +6,7 @@
  *
  * It does not: know about Raft, disks or other nodes. It sees only `NodeApi`.
  */
-export { type ConsoleRequest, type ConsoleService, consoleRoutes, Refused } from "./console/index.ts";
+export { type Admitted, type ConsoleRequest, type ConsoleService, consoleRoutes, Refused } from "./console/index.ts";
 export { type CallOptions, type FinishedCall, GrpcStatistics, startGrpc } from "./grpc/index.ts";
 export { type FurtherRoutes, openHttp, startHttp } from "./http/index.ts";
 export type { Front, Listen } from "./listen.ts";

@@ -36,11 +36,12 @@ interface ListProps {
   readonly note: string;
   readonly loaded: Loaded<Gathered<Topic>>;
   readonly columns: readonly string[];
+  readonly minor: readonly number[];
   readonly empty: string;
   readonly rows: readonly ComponentChildren[];
 }
 
-function List({ title, note, loaded: { value, error }, columns, empty, rows }: ListProps) {
+function List({ title, note, loaded: { value, error }, columns, minor, empty, rows }: ListProps) {
   const missing = value?.missing ?? [];
   return (
     <Card title={title} note={value && (missing.length === 0 ? note : `without ${missing.join(", ")}`)}>
@@ -48,7 +49,7 @@ function List({ title, note, loaded: { value, error }, columns, empty, rows }: L
         {rows.length === 0 ? (
           <Empty>{error?.message ?? (value ? empty : "Loading …")}</Empty>
         ) : (
-          <Table label={title} columns={columns}>
+          <Table label={title} columns={columns} minor={minor}>
             {rows}
           </Table>
         )}
@@ -78,7 +79,14 @@ function HotKeys({ cluster }: { readonly cluster: ClusterView | undefined }) {
     ));
   const columns = ["Key", ">DB", ">Slot", ">Shard", ">Commands/s"];
   const empty = "No key has been used since this view was opened.";
-  return <List title="Hot keys" note="sampled while this view is open" {...{ loaded, columns, empty, rows }} />;
+  return (
+    <List
+      title="Hot keys"
+      minor={[2, 3, 4]}
+      note="sampled while this view is open"
+      {...{ loaded, columns, empty, rows }}
+    />
+  );
 }
 
 function SlowCommands() {
@@ -99,7 +107,7 @@ function SlowCommands() {
     ));
   const columns = ["Command", "Node", "Time", ">Duration"];
   const empty = "The slow logs are empty.";
-  return <List title="Slow commands" note="newest first" {...{ loaded, columns, empty, rows }} />;
+  return <List title="Slow commands" minor={[2]} note="newest first" {...{ loaded, columns, empty, rows }} />;
 }
 
 function Clients() {
@@ -126,5 +134,12 @@ function Clients() {
   const all = sum(reports.map(({ report }) => report.count));
   const note = all > rows.length ? `the ${rows.length} of ${count(all)} with the most commands` : `${all} connected`;
   const columns = ["Address", "Node", "User", "Name", "Last command", ">Commands", ">Age", ">Idle"];
-  return <List title="Clients" empty="No client is connected." {...{ note, loaded, columns, rows }} />;
+  return (
+    <List
+      title="Clients"
+      minor={[2, 3, 4, 5, 7, 8]}
+      empty="No client is connected."
+      {...{ note, loaded, columns, rows }}
+    />
+  );
 }

@@ -116,7 +116,7 @@ function Moves({ moves, cluster }: { readonly moves: readonly SlotMove[]; readon
         are served meanwhile.
         {moves.length > MOVES_SHOWN_MAX && ` These are the first ${MOVES_SHOWN_MAX} of ${moves.length} ranges.`}
       </p>
-      <Table label="Plan" columns={["Slots", "From", "To", ">Size"]}>
+      <Table label="Plan" minor={[4]} columns={["Slots", "From", "To", ">Size"]}>
         {moves.slice(0, MOVES_SHOWN_MAX).map((move) => (
           <tr>
             <td>{range(move)}</td>

@@ -27,7 +27,7 @@ function Nodes({ cluster }: Props) {
   const [asked, setAsked] = useState<{ readonly action: MemberAction; readonly member: NodeSummary }>();
   return (
     <Card title="Nodes">
-      <Table label="Nodes" columns={mayAct ? COLUMNS : COLUMNS.slice(0, -1)}>
+      <Table label="Nodes" minor={[3, 4, 5, 6, 7, 8]} columns={mayAct ? COLUMNS : COLUMNS.slice(0, -1)}>
         {cluster.nodes.map((member) => {
           const { id, name, state, leaving, addresses } = member;
           const details = cluster.details[id];

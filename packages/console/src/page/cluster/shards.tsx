@@ -40,7 +40,11 @@ export function Shards({ cluster }: { readonly cluster: ClusterView }) {
   return (
     <Card title="Shards" note="the lag of a follower is in log entries">
       {pages > 1 && groups.length * names.length <= GRID_CELLS_MAX && <Grid cluster={cluster} groups={groups} />}
-      <Table label="Shards" columns={["Shard", "Slots", ">Keys", ">Size", ">Commands/s", ...names]}>
+      <Table
+        label="Shards"
+        minor={[2, 3, 4, 5]}
+        columns={["Shard", "Slots", ">Keys", ">Size", ">Commands/s", ...names]}
+      >
         {groups.slice(page * PAGE_ROWS, (page + 1) * PAGE_ROWS).map((group) => {
           const hasSlots = group.slots.length > 0;
           return (

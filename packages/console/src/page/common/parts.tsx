@@ -43,13 +43,15 @@ interface TableProps {
   readonly label: string;
   /** A heading that begins with `>` belongs to a column of numbers. */
   readonly columns: readonly string[];
+  /** The positions, from 1 to 8, of the columns that a narrow window leaves out. */
+  readonly minor?: readonly number[] | undefined;
   readonly children: ComponentChildren;
 }
 
 /** A table that scrolls within its card, also with the keyboard. */
-export const Table = ({ label, columns, children }: TableProps) => (
+export const Table = ({ label, columns, minor, children }: TableProps) => (
   <div class="scroll" tabIndex={0} role="group" aria-label={label}>
-    <table>
+    <table data-minor={minor?.join(" ")}>
       <thead>
         <tr>
           {columns.map((column) => (

@@ -22,7 +22,9 @@ function TerminalView({ transcript, version }: { readonly transcript: Transcript
   const docs = useLoad(async () => docsOf(await node.withConnection(0, (one) => one.call(["COMMAND", "DOCS"]))), []);
   const [asked, setAsked] = useState<string>();
   const log = useRef<HTMLDivElement>(null);
-  useLayoutEffect(() => void log.current?.scrollTo(0, log.current.scrollHeight), [version]);
+  useLayoutEffect(() => {
+    log.current?.scrollTo(0, log.current.scrollHeight);
+  }, [version]);
   const run = async (line: string): Promise<void> => void transcript.run(line);
   const tools = [
     <button type="button" class="quiet" onClick={() => transcript.clear()}>

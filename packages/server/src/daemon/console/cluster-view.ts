@@ -45,7 +45,7 @@ export function clusterViewOf(node: NodeApi, replies: Replies<"status">, nowMs: 
     databases: model.keysByDatabase("cluster").map((counts) => counts.keys),
     keys,
     details,
-    lastBackupAtMs: undefined,
+    lastBackupAtMs: model.lastBackupAtMs,
   };
 }
 

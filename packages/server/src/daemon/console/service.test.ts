@@ -129,6 +129,15 @@ test("from another host, more than the status needs a password, unless the opera
   expect(await (await start([], "yes")).statuses(ROUTES, REMOTE)).toEqual(all(ROUTES, 200));
 });
 
+test("from another host, a restricted user cannot become one without a password", async () => {
+  const { tunnel, admin } = await start(["metrics on >pw +info"]);
+  const { call } = await tunnel(REMOTE, "metrics:pw");
+  for (const line of ["AUTH default x", "HELLO 2 AUTH default x"]) expect(await call(line)).toMatch(/^-WRONGPASS/);
+  expect([await call("RESET"), await call("GET a")]).toEqual(["+RESET", "-NOAUTH Authentication required."]);
+  admin.ask("ACL", "SETUSER", "other");
+  expect(await call("GET a")).toMatch(/^-NOAUTH/);
+});
+
 test("with a password set, every request needs it, and a wrong one is logged", async () => {
   const { ask, statuses, tunnel, admin } = await start(["default resetpass >secret"], "yes");
   expect(await statuses(ROUTES)).toEqual(all(ROUTES, 401));

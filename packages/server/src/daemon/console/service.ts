@@ -12,7 +12,7 @@ import {
   type Topic,
 } from "../../core/service/console/index.ts";
 import { userFor } from "../../front/credentials.ts";
-import { type ConsoleRequest, type ConsoleService, Refused } from "../../front/index.ts";
+import { type Admitted, type ConsoleRequest, type ConsoleService, Refused } from "../../front/index.ts";
 import type { ClusterView, Gathered, PlanCheck, Session } from "./api.ts";
 import { clusterViewOf } from "./cluster-view.ts";
 import type { Gatherer } from "./gatherer.ts";
@@ -52,15 +52,17 @@ export class NodeConsole implements ConsoleService {
     return refusal === undefined ? undefined : new Refused(403, refusal);
   }
 
-  admitToCommands(request: ConsoleRequest): Refused | User {
-    return this.#admit(request, HELLO, "data");
+  admitToCommands(request: ConsoleRequest): Refused | Admitted {
+    const user = this.#admit(request, HELLO, "data");
+    return user instanceof Refused ? user : { user, needsPassword: this.#policy.needsPassword(request) };
   }
 
   async answer(request: ConsoleRequest, route: string, query: URLSearchParams): Promise<unknown> {
     if (route === "session") return this.#session(request);
     if (route === "commands") {
-      const user = this.admitToCommands(request);
-      return user instanceof Refused ? user : {};
+      // A page cannot read why its WebSocket was refused, so it asks here.
+      const admitted = this.admitToCommands(request);
+      return admitted instanceof Refused ? admitted : {};
     }
     if (route === "plan") return this.#plan(request, query);
     if (!isTopic(route)) return new Refused(404, "The console has no such route.");

@@ -9,4 +9,4 @@
  * It does not: decide who may do what, or know what the routes return.
  */
 export { consoleRoutes } from "./routes.ts";
-export { type ConsoleRequest, type ConsoleService, Refused } from "./service.ts";
+export { type Admitted, type ConsoleRequest, type ConsoleService, Refused } from "./service.ts";

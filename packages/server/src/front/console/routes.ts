@@ -73,8 +73,8 @@ export function consoleRoutes(
     // The library is loaded on demand, which keeps it out of the node's start. The user is checked after that wait.
     tunnels ??= import("./tunnel.ts").then((module) => new module.Tunnels(connections));
     const loaded = await tunnels;
-    const user = service.admitToCommands(requestOf(message, encoded && `Basic ${encoded}`));
-    const refused = user instanceof Refused ? user : loaded.open(message, socket, head, user);
+    const admitted = service.admitToCommands(requestOf(message, encoded && `Basic ${encoded}`));
+    const refused = admitted instanceof Refused ? admitted : loaded.open(message, socket, head, admitted);
     if (refused !== undefined) refuseUpgrade(socket, refused);
   }
 

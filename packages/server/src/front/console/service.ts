@@ -18,12 +18,18 @@ export class Refused {
   }
 }
 
+/** How the connection of a WebSocket begins. See the fields of `Client`. */
+export interface Admitted {
+  readonly user: User;
+  readonly needsPassword: boolean;
+}
+
 /** Makes the console's decisions. */
 export interface ConsoleService {
   /** Decides on a request for the page or one of its files. */
   admitToFiles(request: ConsoleRequest): Refused | undefined;
-  /** Decides on a WebSocket, and returns the user of its connection. */
-  admitToCommands(request: ConsoleRequest): Refused | User;
+  /** Decides on a WebSocket. */
+  admitToCommands(request: ConsoleRequest): Refused | Admitted;
   /** Answers a request for `/console/api/ROUTE` with a JSON value, or with `Refused`. */
   answer(request: ConsoleRequest, route: string, query: URLSearchParams): Promise<unknown>;
   /** Reports an unexpected failure. */

@@ -1,10 +1,9 @@
 import type { IncomingMessage } from "node:http";
 import type { Duplex } from "node:stream";
 import { type ServerOptions, type WebSocket, WebSocketServer } from "ws";
-import type { User } from "../../core/execution/acl/index.ts";
 import type { ClientSocket, Connections } from "../../core/service/connection/index.ts";
 import { socketAddress } from "../resp/socket.ts";
-import { Refused } from "./service.ts";
+import { type Admitted, Refused } from "./service.ts";
 
 /** An open page has up to two. The limit leaves most HTTP connections to health checks and metrics. */
 export const TUNNELS_MAX = 256;
@@ -31,15 +30,15 @@ export class Tunnels {
     this.#server = new WebSocketServer(options);
   }
 
-  open(message: IncomingMessage, socket: Duplex, head: Buffer, user: User): Refused | undefined {
+  open(message: IncomingMessage, socket: Duplex, head: Buffer, admitted: Admitted): Refused | undefined {
     if (this.#server.clients.size >= TUNNELS_MAX) return TOO_MANY;
     const { tcpKeepaliveSeconds } = this.#connections.settings;
     message.socket.setKeepAlive(tcpKeepaliveSeconds > 0, tcpKeepaliveSeconds * 1_000);
-    this.#server.handleUpgrade(message, socket, head, (webSocket) => this.#accept(webSocket, message, user));
+    this.#server.handleUpgrade(message, socket, head, (webSocket) => this.#accept(webSocket, message, admitted));
     return undefined;
   }
 
-  #accept(webSocket: WebSocket, { socket }: IncomingMessage, user: User): void {
+  #accept(webSocket: WebSocket, { socket }: IncomingMessage, admitted: Admitted): void {
     // The `close` event follows the error and does the cleanup.
     webSocket.on("error", () => {});
     const onSent = (): void => {
@@ -63,7 +62,8 @@ export class Tunnels {
     };
     const connection = this.#connections.open(client, false);
     if (connection === undefined) return webSocket.close(1013, "max number of clients reached");
-    connection.user = user;
+    connection.needsPassword = admitted.needsPassword;
+    connection.user = admitted.user;
     webSocket.on("message", (bytes: Buffer) => connection.onData(new Uint8Array(bytes)));
     webSocket.on("close", () => connection.onClose());
   }

@@ -68,11 +68,16 @@ export class ConsolePolicy {
   }
 
   /**
-   * Returns why the user may see only the cluster's status. A firewall may admit more hosts to the HTTP port than to the
-   * RESP port, so reaching it is not enough.
+   * Whether the visitor needs a password for more than the cluster's status. A firewall may admit more hosts to the HTTP
+   * port than to the RESP port, so reaching it is not enough.
    */
+  needsPassword(visitor: Visitor): boolean {
+    return this.#mode !== "yes" && !visitor.hasCertificate && !isOnThisHost(visitor);
+  }
+
+  /** Returns why the user may see only the cluster's status. */
   dataRefusalOf(user: User, visitor: Visitor): string | undefined {
-    if (this.#mode === "yes" || !user.nopass || visitor.hasCertificate || isOnThisHost(visitor)) return undefined;
+    if (!user.nopass || !this.needsPassword(visitor)) return undefined;
     return "From another host, a user without a password sees only the cluster's status. Sign in as a user with a password, open the console on the node's host, or start the node with --console yes.";
   }
 }

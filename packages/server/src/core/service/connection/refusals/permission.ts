@@ -88,7 +88,7 @@ export function authenticate(
   password: Uint8Array,
 ): User | ErrorReply {
   const user = shared.access.authenticate(name, password);
-  if (user !== undefined) return user;
+  if (user !== undefined && !(client.needsPassword && user.nopass)) return user;
   client.authFailures += 1;
   if (client.authFailures >= AUTH_FAILURES_MAX) client.finish();
   // The node's copy of the users may be outdated, so the password is not reported as wrong.

@@ -79,6 +79,8 @@ export abstract class Client implements RequestOwner, PubSubClient {
   database = 0;
   /** The client's last SELECT failed, so commands on keys are rejected (`refusals/database.ts`). */
   selectFailed = false;
+  /** The client may act only as a user that has a password, also after AUTH or RESET. The console sets this. */
+  needsPassword = false;
   /** The number of failed authentication attempts. */
   authFailures = 0;
   /** The client sent MONITOR. */
@@ -152,8 +154,8 @@ export abstract class Client implements RequestOwner, PubSubClient {
   }
 
   set user(user: User | undefined) {
-    this.#user = user;
-    this.parser.unauthenticated = user === undefined;
+    this.#user = this.needsPassword && user?.nopass === true ? undefined : user;
+    this.parser.unauthenticated = this.#user === undefined;
   }
 
   get isAuthenticated(): boolean {
