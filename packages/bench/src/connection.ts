@@ -66,6 +66,7 @@ class FakeNode {
     return {
       id,
       mapIsCurrent: true,
+      keyChanges: { coversAll: false, covers: () => false, renew: () => {}, listen: () => {} },
       requestLimits: REQUEST_LIMITS,
       largeRequests: LARGE_REQUEST_LIMITS,
       meter: { add: () => {} },

@@ -138,6 +138,11 @@ export const MARKS = [
   "store: stage dropped",
   "strings: converted to pages",
   "strings: written as pages",
+  "tracking: feed ended",
+  "tracking: gap in a feed",
+  "tracking: invalidation follows the reply",
+  "tracking: keys evicted",
+  "tracking: too many changes",
   "upgrade: a level is raised",
 ] as const;
 export type Mark = (typeof MARKS)[number];

@@ -5,6 +5,7 @@ import type { ClusterMap, ClusterSettings } from "../replication/cluster/index.t
 import type { LeaderHint } from "../replication/leadership/index.ts";
 import type { Published } from "../replication/messages/index.ts";
 import type { Request } from "../replication/replica/index.ts";
+import type { KeyChanges } from "./key-changes/index.ts";
 import type { ChangeMembers, ReshardCompletion, ReshardRequest } from "./member-changes.ts";
 import type { ReplicationProgress } from "./replication-progress.ts";
 import type { LatencySource } from "./status/collector.ts";
@@ -72,8 +73,10 @@ export interface NodeApi {
 
   /** Sends a message to all other nodes that are reachable now. Delivery is in order and at most once. */
   publish(published: Published): void;
-  /** Registers a listener for messages from other nodes and from scripts. The bytes are valid only during the call. */
+  /** Registers a listener for messages from other nodes, from scripts and about keys. The bytes are valid only during the call. */
   onPublished(listener: (published: Published) => void): void;
+  /** The changes of the cluster's keys, for client-side caching. */
+  readonly keyChanges: KeyChanges;
 
   // --- Administration
 

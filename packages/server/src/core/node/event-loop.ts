@@ -12,6 +12,7 @@ import type { Log } from "../storage/wal/index.ts";
 import type { BootstrapBarrier } from "./bootstrap-barrier.ts";
 import type { CoordinatorSetup } from "./coordinator-setup.ts";
 import type { EmptyShards } from "./empty-shards.ts";
+import type { KeyChangeLinks } from "./key-changes/index.ts";
 import type { MapChanges } from "./map-changes.ts";
 import type { MembershipController } from "./membership-controller.ts";
 import type { ReplicaHost } from "./replica-host.ts";
@@ -46,6 +47,7 @@ interface EventLoopDependencies {
   readonly leadership: Leadership;
   readonly busy: BusyNodes;
   readonly upgrade: Upgrade;
+  readonly keyChanges: KeyChangeLinks;
   readonly bootstrapBarrier: BootstrapBarrier;
   readonly mapChanges: MapChanges;
   readonly members: MembershipController;
@@ -114,6 +116,7 @@ export class EventLoop {
     store.runIteration();
     // Hints carry the map's version, so other nodes fetch a new map now instead of after the next periodic hints.
     if (host.takeNewMapFlag()) hints.send();
+    this.#deps.keyChanges.endIteration();
     for (const listener of this.#endListeners) listener();
     // Applying may have produced replies to forwarded requests. They must not wait for the next iteration.
     links.flush();
@@ -148,6 +151,7 @@ export class EventLoop {
     this.#deps.slotFollower.tick();
     admission.foregroundLoad.tick(nowMs);
     admission.replies.tick(nowMs);
+    this.#deps.keyChanges.tick(nowMs);
     this.#ticks.notifyListeners(nowMs);
     if (count % HINT_TICKS === 0) {
       hints.send();

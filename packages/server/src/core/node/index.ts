@@ -20,6 +20,12 @@ export type { LeaderHint } from "../replication/leadership/index.ts";
 export type { Published } from "../replication/messages/index.ts";
 export type { HotKey, Request } from "../replication/replica/index.ts";
 export type { NodeApi } from "./api.ts";
+export {
+  type ChangeListener,
+  ChangeReceiver,
+  FEED_SILENCE_MS,
+  type KeyChanges,
+} from "./key-changes/index.ts";
 export type { ChangeMembers } from "./member-changes.ts";
 export { movedTo } from "./moved.ts";
 export { Node } from "./node.ts";

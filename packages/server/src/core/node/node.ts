@@ -10,7 +10,7 @@ import {
 } from "../base/index.ts";
 import type { Env } from "../env/index.ts";
 import { type AdmissionControl, type WorkMeter } from "../execution/admission/index.ts";
-import { errorReply, type Reply, SLOT_NOT_SERVED } from "../execution/commands/index.ts";
+import { errorReply, OK, type Reply, SLOT_NOT_SERVED } from "../execution/commands/index.ts";
 import { NO_SCRIPT } from "../execution/scripting/index.ts";
 import { isSlotRead } from "../execution/state-machine/index.ts";
 import type { RaftCore } from "../raft/index.ts";
@@ -20,6 +20,7 @@ import type { Published } from "../replication/messages/index.ts";
 import type { Replica, Request } from "../replication/replica/index.ts";
 import type { Log } from "../storage/wal/index.ts";
 import type { NodeApi } from "./api.ts";
+import type { KeyChanges } from "./key-changes/index.ts";
 import type { ChangeMembers, ReshardCompletion, ReshardRequest } from "./member-changes.ts";
 import type { NodeOptions } from "./options.ts";
 import { decodeProgress, progressQueryOf, type ReplicationProgress } from "./replication-progress.ts";
@@ -149,6 +150,10 @@ export class Node implements NodeApi {
     this.components.broadcast.onPublished(listener);
   }
 
+  get keyChanges(): KeyChanges {
+    return this.components.keyChanges.receiver;
+  }
+
   // --- Administration
 
   changeUsers(change: ChangeUsers, complete: (reply: Reply) => void): void {
@@ -160,7 +165,12 @@ export class Node implements NodeApi {
   }
 
   changeSettings(settings: Partial<ClusterSettings>, complete: (reply: Reply) => void): void {
-    this.components.mapChanges.changeSettings(settings, complete);
+    const { map, mapChanges } = this.components;
+    mapChanges.changeSettings(settings, (reply) => {
+      // The new map travels ahead of the client's next commands, so that their leaders send its notifications.
+      if (reply === OK) for (const node of map.current.nodes.keys()) if (node !== this.id) map.sendTo(node);
+      complete(reply);
+    });
   }
 
   recordBackup(atMs: number, complete: (reply: Reply) => void): void {

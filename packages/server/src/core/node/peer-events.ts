@@ -9,6 +9,7 @@ import type { Requests } from "../replication/routing/index.ts";
 import type { Upgrade } from "../replication/upgrade/index.ts";
 import type { BootstrapBarrier } from "./bootstrap-barrier.ts";
 import type { Broadcast } from "./broadcast.ts";
+import type { KeyChangeLinks } from "./key-changes/index.ts";
 import type { LocalMap } from "./local-map.ts";
 import type { MapChanges } from "./map-changes.ts";
 import type { MembershipController } from "./membership-controller.ts";
@@ -27,6 +28,7 @@ export interface PeerEventsDependencies {
   readonly mapChanges: MapChanges;
   readonly upgrade: Upgrade;
   readonly broadcast: Broadcast;
+  readonly keyChanges: KeyChangeLinks;
   readonly members: MembershipController;
   readonly queries: PeerQueries;
   readonly replicas: ReadonlyMap<GroupId, Replica>;
@@ -70,6 +72,7 @@ export class PeerEvents implements PeerLinksHandler {
     const { env, hints, upgrade, requests, leadership } = this.#deps;
     hints.linkDown(node);
     this.#deps.busy.linkDown(node);
+    this.#deps.keyChanges.receiver.onLinkDown(node);
     upgrade.linkDown(node);
     requests.onLinkDown(node);
     this.#deps.queries.linkDown(node);
@@ -132,6 +135,11 @@ export class PeerEvents implements PeerLinksHandler {
         return deps.map.receive(message.map);
       case MessageTag.published:
         return deps.broadcast.receive(message.published);
+      case MessageTag.feedPoll:
+      case MessageTag.feedStatus:
+      case MessageTag.changes:
+      case MessageTag.keyEvents:
+        return deps.keyChanges.receive(from, message);
       case MessageTag.members:
         return deps.members.receive(message.members);
       case MessageTag.part: {

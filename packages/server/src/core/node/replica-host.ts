@@ -33,6 +33,7 @@ import type { Requests } from "../replication/routing/index.ts";
 import type { Keyspace, Store } from "../storage/store/index.ts";
 import type { Log } from "../storage/wal/index.ts";
 import type { Broadcast } from "./broadcast.ts";
+import type { KeyChangeLinks } from "./key-changes/index.ts";
 import type { LocalMap } from "./local-map.ts";
 import type { NodeOptions } from "./options.ts";
 import { PersistQueue } from "./persist.ts";
@@ -60,6 +61,7 @@ interface HostDependencies {
   readonly hints: LeaderHints;
   readonly busy: BusyNodes;
   readonly broadcast: Broadcast;
+  readonly keyChanges: KeyChangeLinks;
   readonly commandOf: (opcode: number) => CommandSpec | undefined;
   readonly onLeaderChange: (group: GroupId) => void;
 }
@@ -203,6 +205,7 @@ export class ReplicaHost implements HostingNode {
       onEffect: (effect) => this.#onScriptEffect(effect),
       isTracing: () => requests.isTracing,
       meter: this.meter,
+      events: this.#deps.keyChanges.events,
     };
   }
 

@@ -19,6 +19,7 @@ import { Broadcast } from "./broadcast.ts";
 import { CoordinatorSetup } from "./coordinator-setup.ts";
 import { EmptyShards } from "./empty-shards.ts";
 import { EventLoop } from "./event-loop.ts";
+import { KeyChangeLinks } from "./key-changes/index.ts";
 import { LocalMap } from "./local-map.ts";
 import { LogEvents } from "./log-events.ts";
 import { MapChanges } from "./map-changes.ts";
@@ -58,6 +59,7 @@ export interface NodeComponents {
   readonly coordinator: Coordinator;
   readonly slotFollower: SlotFollower;
   readonly broadcast: Broadcast;
+  readonly keyChanges: KeyChangeLinks;
   readonly mapChanges: MapChanges;
   readonly queries: PeerQueries;
   readonly host: ReplicaHost;
@@ -77,6 +79,7 @@ function sharedState(options: NodeOptions) {
   const replyMemory = new ReplyMemory(options.shardLimits?.replies);
   const admission = new AdmissionControl({ env, store }, options.admissionLimits, replyMemory);
   const numbers = new UniqueNumbers(self.bootCounter);
+  const broadcast = new Broadcast({ self: self.id, env, links, map });
   return {
     self: self.id,
     name: self.name,
@@ -91,6 +94,8 @@ function sharedState(options: NodeOptions) {
     warnings,
     admission,
     numbers,
+    broadcast,
+    keyChanges: new KeyChangeLinks({ self: self.id, env, links, map, replicas, warnings, numbers, broadcast }),
     traffic: new Traffic(options.trafficLimits),
     busy: new BusyNodes({ env, links, raft, map, replicas }, options.busyLimits),
     largeRequests: options.largeRequests ?? LARGE_REQUEST_LIMITS,
@@ -132,7 +137,6 @@ export function wireNode(options: NodeOptions): NodeComponents {
     batchBytesMax: options.batchBytesMax ?? BATCH_BYTES_DEFAULT,
   });
   const requests: Requests = new Requests({ ...base, hints, upgrade, coordinator }, commandOf, warnings);
-  const broadcast = new Broadcast(base);
   const mapChanges: MapChanges = new MapChanges(self, { ...base, hints, requests });
   const members = new MembershipController({
     ...base,
@@ -149,7 +153,6 @@ export function wireNode(options: NodeOptions): NodeComponents {
     coordinator,
     requests,
     slotFollower: new SlotFollower({ ...base, requests }),
-    broadcast,
     mapChanges,
     members,
     queries: new PeerQueries({ ...base, upgrade }),

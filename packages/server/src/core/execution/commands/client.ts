@@ -13,7 +13,7 @@ export const clientCommand: CommandSpec = defineCommand("connection", {
     {
       name: "client|caching",
       syntax: "CLIENT CACHING <YES | NO>",
-      summary: "Returns an error, because client-side caching is not supported.",
+      summary: "Tracks the keys of the next command or transaction in OPTIN mode, or does not in OPTOUT mode.",
       since: "6.0.0",
       arity: 3,
       flags: ["noscript", "loading", "stale"],
@@ -37,7 +37,8 @@ export const clientCommand: CommandSpec = defineCommand("connection", {
     {
       name: "client|getredir",
       syntax: "CLIENT GETREDIR",
-      summary: "Returns -1, because client-side caching is not supported.",
+      summary:
+        "Returns the ID of the connection that gets this one's invalidations: 0 for itself, and -1 without tracking.",
       since: "6.0.0",
       arity: 2,
       flags: ["noscript", "loading", "stale"],
@@ -127,8 +128,10 @@ export const clientCommand: CommandSpec = defineCommand("connection", {
     },
     {
       name: "client|tracking",
-      syntax: "CLIENT TRACKING <ON | OFF>",
-      summary: "Accepts OFF. ON returns an error, because client-side caching is not supported.",
+      syntax:
+        "CLIENT TRACKING <ON | OFF> [REDIRECT client-id] [PREFIX prefix [PREFIX prefix ...]] [BCAST] [OPTIN] [OPTOUT] [NOLOOP]",
+      summary: "Turns invalidations for client-side caching on or off.",
+      waits: true,
       since: "6.0.0",
       arity: -3,
       flags: ["noscript", "loading", "stale"],
@@ -136,7 +139,7 @@ export const clientCommand: CommandSpec = defineCommand("connection", {
     {
       name: "client|trackinginfo",
       syntax: "CLIENT TRACKINGINFO",
-      summary: "Reports that tracking is off.",
+      summary: "Returns the connection's tracking mode, redirect and prefixes.",
       since: "6.2.0",
       arity: 2,
       flags: ["noscript", "loading", "stale"],

@@ -47,9 +47,9 @@ export {
 export { restrictedScript, scripts } from "./eval.ts";
 export { eventClassesOf, normalizeEventSetting } from "./events/classes.ts";
 export { EXPIRED_FIELDS } from "./events/collection-rules.ts";
-export { COMMAND_EVENTS_BYTES_MAX, KeyEvents, runCommand } from "./events/recorder.ts";
+export { COMMAND_EVENTS_BYTES_MAX, KeyEvents, recorderFor, runCommand } from "./events/recorder.ts";
 export { NO_EVENTS } from "./events/rules.ts";
-export type { EventRule, KeyEvent, Presence } from "./events/types.ts";
+export type { EventRule, EventSink, KeyEvent, Presence } from "./events/types.ts";
 export { FAMILIES, type Family, type FamilyName } from "./families.ts";
 export { functionDump, functionStats, functions, LIBRARY_NOT_FOUND, repetitionArgument } from "./functions.ts";
 export { INT64_TEXT_BYTES_MAX, parseInt64 } from "./integer-text.ts";
@@ -64,7 +64,7 @@ export {
   type LibraryStore,
   NO_WRITES_FLAG,
 } from "./libraries.ts";
-export { monitorLine, ScriptCalls, scriptCallsOf, withScriptCalls } from "./monitor-lines.ts";
+export { argumentsOfMonitorLine, monitorLine, ScriptCalls, scriptCallsOf, withScriptCalls } from "./monitor-lines.ts";
 export { movedReply } from "./moved-reply.ts";
 export { AsyncReply, type NodeHandler, type NodeHandlers } from "./node-handler.ts";
 export { areUnchanged, decodeObservation, type Observation } from "./observe.ts";

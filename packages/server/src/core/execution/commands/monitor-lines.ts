@@ -1,4 +1,4 @@
-import { latin1 } from "../../base/index.ts";
+import { latin1, latin1Bytes } from "../../base/index.ts";
 import type { Reply } from "./types.ts";
 
 const KIB = 1024;
@@ -93,4 +93,18 @@ function quoted(arg: Uint8Array): string {
     (character) => ESCAPES[character] ?? `\\x${character.charCodeAt(0).toString(16).padStart(2, "0")}`,
   );
   return `"${text}"`;
+}
+
+const UNESCAPES: Readonly<Record<string, string>> = Object.fromEntries(
+  Object.entries(ESCAPES).map(([character, escaped]) => [escaped, character]),
+);
+
+/** The inverse of `monitorLine`. An argument that only looks truncated counts as truncated too. */
+export function argumentsOfMonitorLine(line: string): { readonly argv: Uint8Array[]; readonly isTruncated: boolean } {
+  const unescaped = (escaped: string): string =>
+    UNESCAPES[escaped] ?? String.fromCharCode(Number.parseInt(escaped.slice(2), 16));
+  const argv = Array.from(line.matchAll(/"((?:[^"\\]|\\.)*)"/g), ([, text = ""]) =>
+    latin1Bytes(text.replace(/\\x..|\\./g, unescaped)),
+  );
+  return { argv, isTruncated: /\.\.\. \(\d+ more (bytes|arguments)\)"/.test(line) };
 }

@@ -1,7 +1,13 @@
 import type { GroupId, Slot } from "../../base/index.ts";
 import { NEVER_MS, newRow, type Row } from "../../storage/store/index.ts";
-import type { RowChange } from "../commands/index.ts";
-import type { KeyVersion, SessionReply, ShardChanges, ValueChange } from "../state-machine/index.ts";
+import { type KeyEvent, type RowChange, slotOfKey } from "../commands/index.ts";
+import {
+  type KeyVersion,
+  NO_CHAIN,
+  type SessionReply,
+  type ShardChanges,
+  type ValueChange,
+} from "../state-machine/index.ts";
 import type { Batch, BatchDependencies } from "./batch.ts";
 import { valueName } from "./batch-rows.ts";
 import { type CachedKey, valueIdOf } from "./row-cache.ts";
@@ -23,6 +29,8 @@ export interface ShardPart {
 class PartBuilder {
   readonly reads: KeyVersion[] = [];
   readonly rows: RowChange[] = [];
+  readonly writers: number[] = [];
+  readonly events: KeyEvent[] = [];
   readonly values: ValueChange[] = [];
   readonly replies: SessionReply[] = [];
   readonly repliedRequests: number[] = [];
@@ -41,14 +49,16 @@ export function partsOf({ shards }: Pick<BatchDependencies, "shards">, batch: Ba
   const at = (group: GroupId): PartBuilder => builders.get(group) as PartBuilder;
   for (const { group, slot, key, version } of rows.used) at(group).reads.push({ slot, key, version });
   for (const [entry, row] of rows.written) {
-    if (row !== null || entry.row !== null)
-      at(entry.group).rows.push({ slot: entry.slot, key: entry.key, row: withoutMarker(row) });
+    if (row === null && entry.row === null) continue;
+    at(entry.group).rows.push({ slot: entry.slot, key: entry.key, row: withoutMarker(row) });
+    if (rows.writers.size > 0) at(entry.group).writers.push(rows.writers.get(entry) ?? NO_CHAIN);
   }
   for (const { slot, valueId, pages, unlinked } of rows.values.values()) {
     at(shards.shardOf(slot)).values.push({ slot, valueId, pages: [...pages], unlinked: unlinked.flat() });
   }
   for (const [index, { spec, slot, clientOrigin }] of requests.entries()) {
-    const { reply, written, isFinal } = results[index] as RequestResult;
+    const { reply, written, isFinal, events = [] } = results[index] as RequestResult;
+    for (const event of events) at(shards.shardOf(slotOfKey(event.key))).events.push(event);
     for (const group of written) at(group).mayGrow ||= spec.flags.includes("denyoom");
     if (clientOrigin === undefined || !isFinal) continue;
     const home = at(shards.shardOf(slot));

@@ -1,7 +1,7 @@
 import { databaseOf, type Slot } from "../../base/index.ts";
 import type { UnlinkedPage } from "../../storage/btree/index.ts";
 import { NO_ROW, newRow, type Row, type RowHead, type RowKind } from "../../storage/store/index.ts";
-import { type CommandKeyspace, hasPayload, pageNumberOf, valueIdOfPage } from "../state-machine/index.ts";
+import { type CommandKeyspace, hasPayload, NO_CHAIN, pageNumberOf, valueIdOfPage } from "../state-machine/index.ts";
 import { type CachedKey, type RowCache, valueIdOf } from "./row-cache.ts";
 import type { RunningRequest, Shards } from "./types.ts";
 import type { UndoLog } from "./undo-log.ts";
@@ -35,6 +35,8 @@ export class BatchRows implements CommandKeyspace {
   /** The keys whose stored rows the batch depends on, in the order of their first use. */
   readonly used: CachedKey[] = [];
   readonly written: Map<CachedKey, Row | null> = new Map();
+  /** See `ShardChanges.writers`. */
+  readonly writers: Map<CachedKey, number> = new Map();
   readonly values: Map<string, WrittenValue> = new Map();
   readonly flushed: number[] = [];
   /** By database, the keys that the batch has created minus those that it has deleted, since its last flush. */
@@ -157,6 +159,10 @@ export class BatchRows implements CommandKeyspace {
     const existed = before === undefined ? entry.row !== null && !this.flushed.includes(database) : before !== null;
     if (existed !== (row !== null))
       undo.set(this.addedKeys, database, (this.addedKeys.get(database) ?? 0) + (existed ? -1 : 1));
+    if (before === undefined ? running.writer !== NO_CHAIN : this.writers.has(entry)) {
+      const isOnlyWriter = before === undefined || this.writers.get(entry) === running.writer;
+      undo.set(this.writers, entry, isOnlyWriter ? running.writer : undefined);
+    }
     undo.set(this.written, entry, row);
   }
 
@@ -197,7 +203,9 @@ export class BatchRows implements CommandKeyspace {
   flush(database: number): void {
     const { undo } = this.#deps;
     for (const entry of this.written.keys()) {
-      if (databaseOf(entry.slot) === database) undo.set(this.written, entry, undefined);
+      if (databaseOf(entry.slot) !== database) continue;
+      undo.set(this.written, entry, undefined);
+      undo.set(this.writers, entry, undefined);
     }
     for (const [name, { slot }] of this.values) {
       if (databaseOf(slot) === database) undo.set(this.values, name, undefined);

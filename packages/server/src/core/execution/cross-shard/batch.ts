@@ -1,8 +1,18 @@
 import { assert, batchWorkOf, type GroupId, inAnySlots, META_GROUP, mark } from "../../base/index.ts";
 import type { Env } from "../../env/index.ts";
-import { type ErrorReply, err, errorReply, isWrite, NOT_RESIDENT, type Reply, replyBytes } from "../commands/index.ts";
+import {
+  type ErrorReply,
+  err,
+  errorReply,
+  isWrite,
+  NOT_RESIDENT,
+  type Reply,
+  recorderFor,
+  replyBytes,
+  runCommand,
+} from "../commands/index.ts";
 import { type Effect, type ScriptDependencies, ShardScripts } from "../scripting/index.ts";
-import type { CommandLimits } from "../state-machine/index.ts";
+import { type CommandLimits, NO_CHAIN } from "../state-machine/index.ts";
 import { BatchContext } from "./batch-context.ts";
 import { BatchLibraries, type LibraryCache } from "./batch-libraries.ts";
 import { BatchRows } from "./batch-rows.ts";
@@ -198,6 +208,8 @@ export class Batch {
     if (running.hasMissed) this.invalidateFrom(index);
     if (reply === NOT_RESIDENT) return this.#withoutEffect(running.hasMissed ? SPECULATIVE : this.#failure(), true);
     const bytes = replyBytes(reply);
+    const { events } = this.context;
+    this.rows.writtenBytes += events?.bytes ?? 0;
     // The reply of a write is stored for retries, so it counts as written.
     const written = this.rows.writtenBytes - writtenBytes + (isWrite(request.spec) ? bytes : 0);
     const refusal = written > CROSS_SHARD_WRITE_BYTES_MAX ? WRITES_TOO_LARGE : this.#diskFullError(request);
@@ -206,10 +218,18 @@ export class Batch {
     if (request.spec.commandsIn !== undefined && reply.type !== "array") return this.#withoutEffect(reply, true);
     this.#replyBytes += bytes;
     const effects = this.#engine.ran ? this.#engine.commit() : NO_EFFECTS;
-    return { reply, effects, written: [...running.written], validUntilMs: running.validUntilMs, isFinal: true };
+    if (events !== undefined && events.dropped > 0) this.#deps.scripts.events?.send([], events.dropped);
+    return {
+      reply,
+      effects,
+      events: events?.list,
+      written: [...running.written],
+      validUntilMs: running.validUntilMs,
+      isFinal: true,
+    };
   }
 
-  #execute({ spec, slot, args, seed }: BatchRequest): Reply | typeof NOT_RESIDENT {
+  #execute({ spec, slot, args, seed, writer = NO_CHAIN }: BatchRequest): Reply | typeof NOT_RESIDENT {
     const { context } = this;
     assert(spec.run !== undefined, "the coordinator gets only commands that run on a shard");
     context.setClock(this.timeMs, this.timeMs);
@@ -217,7 +237,9 @@ export class Batch {
     context.seed = seed | 0;
     context.begin(this.#deps.limits);
     this.#engine.begin(false, this.#lookahead);
-    return spec.run(context, inAnySlots(slot), args);
+    context.events = recorderFor(this.#deps.scripts.events);
+    this.#running.writer = writer;
+    return runCommand(spec, context, inAnySlots(slot), args);
   }
 
   /** The error of a request that has stopped although it had all its rows. */

@@ -33,6 +33,7 @@ import {
   parseTimeoutMs,
   quoted,
   type Reply,
+  runCommand,
   type ScriptCalls,
   type ShardOf,
   selectedDatabase,
@@ -208,7 +209,7 @@ export class Calls implements Commands {
       return blockOption(name);
     if (shardOf(at) !== shardOf(this.#slot)) return this.#referToCoordinator(NOT_LOCAL);
     assert(spec.run !== undefined, "a command with an opcode runs on a shard");
-    const reply = spec.run(context, inDatabase(databaseOf(this.#slot), at), args);
+    const reply = runCommand(spec, context, inDatabase(databaseOf(this.#slot), at), args);
     if (reply === NOT_RESIDENT) return this.#miss(args, this.#lastReplies.get(spec));
     this.#lastReplies.set(spec, reply);
     return reply;

@@ -14,6 +14,7 @@ import {
   array,
   bulk,
   type CommandContext,
+  type EventSink,
   err,
   errorReply,
   hasOtherShards,
@@ -74,6 +75,8 @@ export interface ScriptDependencies {
   readonly isTracing?: () => boolean;
   /** Receives the work of long scripts and commands. */
   readonly meter?: WorkMeter;
+  /** Receives the keyspace events of scripts and commands. */
+  readonly events?: EventSink;
 }
 
 /** A script that a command has run. `text` is set if the command supplied the source. */

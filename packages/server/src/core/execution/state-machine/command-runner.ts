@@ -1,5 +1,5 @@
 import { assert, type Index, LEVEL_1 } from "../../base/index.ts";
-import { type CommandSpec, NOT_RESIDENT, type Reply, VALUES_TOO_LARGE } from "../commands/index.ts";
+import { type CommandSpec, NOT_RESIDENT, type Reply, runCommand, VALUES_TOO_LARGE } from "../commands/index.ts";
 import { PLACES } from "./applied.ts";
 import { NO_LIMITS } from "./command-limits.ts";
 import type { CommandState } from "./command-state.ts";
@@ -17,11 +17,6 @@ export type RunnableSpec = CommandSpec & Required<Pick<CommandSpec, "run">>;
 export class CommandRunner {
   readonly level1: Level1Check;
   readonly transactions: TransactionSlicer;
-  /**
-   * True if this replica proposed the entry. Only that replica performs the side effects of scripts, PUBLISH and
-   * `redis.log`.
-   */
-  isProposer = false;
   /** The work that commands have counted against their limits. The apply loop resets it whenever it reads the clock. */
   workBytes = 0;
   readonly #state: CommandState;
@@ -48,14 +43,18 @@ export class CommandRunner {
     context.locks = this.#state.participant.held;
     context.pages.isReplySelfContained = spec.isReplySelfContained === true;
     scripts.begin(false);
+    context.reports.beginWrite(context, command.chain);
     const { args } = command;
     // A handler parses all its arguments before it touches a row.
     if (args.length > MANY_ARGUMENTS) context.meter.add(args.length * ARGUMENT_WORK_BYTES);
     const reply =
-      spec.commandsIn === undefined ? spec.run(context, slot, args) : this.transactions.run(spec.run, slot, args);
+      spec.commandsIn === undefined
+        ? runCommand(spec, context, slot, args)
+        : this.transactions.run(spec.run, slot, args);
     if (this.transactions.isSuspended) return reply;
     this.workBytes += context.limits.workBytesMax - context.workLeft;
     if (reply === NOT_RESIDENT) return context.outcomeOfAbort();
+    context.reports.send(context);
     if (scripts.ran) this.#commitScripts(spec, reply);
     return reply;
   }
@@ -73,7 +72,7 @@ export class CommandRunner {
   #commitScripts(spec: CommandSpec, reply: Reply): void {
     const effects = this.#state.scripts.commit();
     // An EXEC that was aborted does not reply with an array.
-    if (!this.isProposer || (spec.commandsIn !== undefined && reply.type !== "array")) return;
+    if (!this.#state.context.reports.isProposer || (spec.commandsIn !== undefined && reply.type !== "array")) return;
     for (const effect of effects) this.#state.onScriptEffect?.(effect);
   }
 }

@@ -26,6 +26,7 @@ export {
   initialSystemRows,
   waitingSystemRows,
 } from "./applied.ts";
+export type { ChangeObserver } from "./change-observer.ts";
 export {
   CLIENT_SESSION_LIMITS,
   type ClientSessionLimits,
@@ -88,6 +89,7 @@ export {
   TIME,
   USERS,
 } from "./internal-commands.ts";
+export { readKeyEvents, writeKeyEvents } from "./key-event-format.ts";
 export { ShardKeyHistory } from "./key-history.ts";
 export {
   type BlockingKey,
@@ -119,6 +121,7 @@ export {
   SNAPSHOT_OPEN,
   SNAPSHOT_READ,
 } from "./key-reads.ts";
+export { KeyReports } from "./key-reports.ts";
 export type { KeyWatch } from "./key-watch.ts";
 export { KeylessStateMachine } from "./keyless-state-machine.ts";
 export { KeyspaceStatistics } from "./keyspace-statistics.ts";

@@ -10,7 +10,7 @@ import {
   VALUE_BYTES_MAX,
 } from "../../base/index.ts";
 import type { Env } from "../../env/index.ts";
-import { exclusiveIdOf, hasLegacyId, idOf, nextExpiryOf, valuePages } from "../../storage/btree/index.ts";
+import { idOf, nextExpiryOf, valuePages } from "../../storage/btree/index.ts";
 import {
   type FoundKey,
   NEVER_MS,
@@ -26,8 +26,10 @@ import {
   type CommandContext,
   type DatabaseChanges,
   err,
+  type KeyEvents,
   NEEDS_COORDINATOR,
   NOT_RESIDENT,
+  type Presence,
   type Reply,
   type RowChange,
   type RowEdit,
@@ -39,12 +41,14 @@ import type { CommandLimits } from "./command-limits.ts";
 import type { KeyCounts } from "./counts.ts";
 import type { Databases } from "./databases.ts";
 import type { ShardKeyHistory } from "./key-history.ts";
+import { KeyReports } from "./key-reports.ts";
 import type { KeyWatch } from "./key-watch.ts";
 import { LISTED_LONG_KEYS_BYTES_MAX, longKeyBytesOf, TOO_MANY_LONG_KEYS } from "./listed-keys.ts";
 import { versionOffsetOfEpoch } from "./moves/format.ts";
 import { type CommandKeyspace, type PageBudget, ShardPages } from "./shard-pages.ts";
 import type { SlicedContext, SlicedTransaction } from "./sliced-transaction.ts";
 import { type LockCheck } from "./two-phase/held-batch.ts";
+import { isStillReferenced, valuesIn } from "./value-references.ts";
 
 /**
  * How many rows of unknown size a command fetches at once with their values. For further rows it first fetches only the
@@ -98,6 +102,8 @@ export class RowContext extends CommandBudget implements CommandContext, PageBud
   /** The command has seen a key or a field as expired. */
   hasSeenExpiry = false;
   watch: KeyWatch | undefined;
+  reports: KeyReports = new KeyReports();
+  events: KeyEvents | undefined;
   history: ShardKeyHistory | undefined;
   slices: SlicedTransaction | undefined;
   #logTimeMs = 0;
@@ -110,7 +116,7 @@ export class RowContext extends CommandBudget implements CommandContext, PageBud
   #lastSlot: Slot = 0 as Slot;
   #last: Row | null | undefined = undefined;
   #lastAddress = 0;
-  /** During `change`: the values that the new rows hold, as `#nameOf` names them. Their pages must not be freed. */
+  /** During `change`: the values that the new rows hold, as `valuesIn` names them. Their pages must not be freed. */
   #retainedIds: ReadonlySet<string> | undefined;
 
   constructor(
@@ -161,6 +167,7 @@ export class RowContext extends CommandBudget implements CommandContext, PageBud
     this.keysNeeded = undefined;
     if (this.missing.length > 0) this.missing = [];
     this.slices = undefined;
+    this.events = undefined;
     this.pages.begin();
   }
 
@@ -313,8 +320,22 @@ export class RowContext extends CommandBudget implements CommandContext, PageBud
     return row !== null && this.isUnexpired(row.expiresAtMs) ? row.payload.length : 0;
   }
 
+  presenceOf(given: Slot, key: Uint8Array): Presence | undefined {
+    const expiresAtMs = this.#keyspace.expiryOf(slotFor(given, key), key);
+    if (expiresAtMs === undefined) return undefined;
+    if (expiresAtMs === NO_ROW) return "absent";
+    return this.#hasExpired(expiresAtMs) ? "expired" : "present";
+  }
+
+  /** Call before the change. Installed rows have been reported with their prepare, or are copies that a move makes. */
+  #report(slot: Slot, key: Uint8Array, exists: boolean): void {
+    this.events?.changing(slot, key, exists);
+    if (!this.#isInstalling) this.reports.observer?.changed(key, this.reports.writer);
+  }
+
   put(given: Slot, key: Uint8Array, row: Row): void {
     const slot = slotFor(given, key);
+    this.#report(slot, key, true);
     this.workLeft -= row.payload.length;
     this.meter.add(ROW_WORK_BYTES);
     const before = this.#known(slot, key);
@@ -346,6 +367,7 @@ export class RowContext extends CommandBudget implements CommandContext, PageBud
   /** Edits the row in place. Its TTL, its value id and its next field expiry stay the same. */
   editRow(given: Slot, key: Uint8Array, edit: RowEdit): void {
     const slot = slotFor(given, key);
+    this.#report(slot, key, true);
     this.workLeft -= edit.bytes;
     const address = this.#known(slot, key) === undefined ? 0 : this.#lastAddress;
     this.#lastKey = undefined;
@@ -369,35 +391,9 @@ export class RowContext extends CommandBudget implements CommandContext, PageBud
     const payload = (before ?? this.#keyspace.get(slot, key, false))?.payload;
     assert(payload !== undefined, "a collection's head row is in memory when it is replaced or deleted");
     const id = idOf(payload);
-    if (id !== 0 && !this.#isInstalling && !this.#isStillReferenced(slot, key, payload, next))
+    if (id !== 0 && !this.#isInstalling && !isStillReferenced(this, slot, key, payload, next, this.#retainedIds))
       this.pages.unlink(slot, id, valuePages(payload));
     return nextExpiryOf(payload);
-  }
-
-  /**
-   * Whether the old value's pages are still in use. Format level 2 could give the same id to several values. Level 3
-   * calls an id from that time a legacy id, and does not trust it to identify a value (see `btree/value-id.ts`).
-   */
-  #isStillReferenced(slot: Slot, key: Uint8Array, payload: Uint8Array, next: Uint8Array | undefined): boolean {
-    const id = idOf(payload);
-    if (this.level >= LEVEL_3 && hasLegacyId(payload)) {
-      // Keys may share a legacy id, but it never moves between keys. If this key keeps the id, it keeps the value.
-      if (next !== undefined && hasLegacyId(next)) return idOf(next) === id;
-      // Otherwise the pages stay in use only if this command has claimed the id, making it exclusive to this value.
-      if (!this.pages.isClaimedBy(slot, id, key)) return false;
-    }
-    if (next !== undefined && this.#trustedIdOf(next) === id) return true;
-    return this.#retainedIds?.has(this.#nameOf(slot, id)) === true;
-  }
-
-  /** Returns the value id in a head row, or 0 if there is none. From level 3 on, a legacy id counts as none. */
-  #trustedIdOf(payload: Uint8Array): number {
-    return this.level < LEVEL_3 ? idOf(payload) : exclusiveIdOf(payload);
-  }
-
-  /** Returns a name that identifies a value. At level 2 only the id counts, even for values in different slots. */
-  #nameOf(slot: Slot, id: number): string {
-    return `${this.level < LEVEL_3 ? 0 : slot} ${id}`;
   }
 
   #setFieldExpiry(slot: Slot, key: Uint8Array, beforeMs: number, afterMs: number): void {
@@ -441,6 +437,7 @@ export class RowContext extends CommandBudget implements CommandContext, PageBud
     const oldExpiresAtMs = this.#keyspace.expiryOf(slot, key);
     assert(oldExpiresAtMs !== undefined, "the expiry of a row that a command deletes is known");
     if (oldExpiresAtMs === NO_ROW) return false;
+    this.#report(slot, key, false);
     this.meter.add(ROW_WORK_BYTES);
     const beforeMs = oldExpiresAtMs > 0 ? this.#releaseOldValue(slot, key, undefined) : 0;
     if (beforeMs !== 0) this.#setFieldExpiry(slot, key, beforeMs, 0);
@@ -456,12 +453,7 @@ export class RowContext extends CommandBudget implements CommandContext, PageBud
   }
 
   change(changes: readonly RowChange[]): void {
-    const retainedIds = new Set<string>();
-    for (const { slot, key, row } of changes) {
-      const id = row === null || row.kind === RowKind.string ? 0 : this.#trustedIdOf(row.payload);
-      if (id !== 0) retainedIds.add(this.#nameOf(slotFor(slot, key), id));
-    }
-    this.#retainedIds = retainedIds;
+    this.#retainedIds = valuesIn(this.level, changes);
     for (const { slot, key, row } of changes) {
       if (row === null) this.delete(slot, key);
       else this.put(slot, key, row);

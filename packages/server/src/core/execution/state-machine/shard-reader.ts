@@ -1,6 +1,14 @@
 import { assert, type Index, LEVEL_NEWEST, type Slot } from "../../base/index.ts";
 import type { RowNeed } from "../../storage/store/index.ts";
-import { type CommandSpec, keysOf, NOT_RESIDENT, type Reply, slotFor, transactions } from "../commands/index.ts";
+import {
+  type CommandSpec,
+  keysOf,
+  NOT_RESIDENT,
+  type Reply,
+  runCommand,
+  slotFor,
+  transactions,
+} from "../commands/index.ts";
 import { PLACES } from "./applied.ts";
 import { type CommandState } from "./command-state.ts";
 import { FETCH } from "./internal-commands.ts";
@@ -92,7 +100,8 @@ export class ShardReader implements StateReader {
     context.slices = slices;
     scripts.begin(true);
     slices?.begin(context, scripts);
-    const reply = spec.run(context, databases.storedSlotOf(slot), args);
+    context.reports.beginRead(context);
+    const reply = runCommand(spec, context, databases.storedSlotOf(slot), args);
     if (locks?.mustWait(context.hasSeenExpiry) === true) {
       this.locked = true;
       this.stopped = false;
@@ -116,6 +125,7 @@ export class ShardReader implements StateReader {
     const { statistics, context, scripts, onScriptEffect } = this.#state;
     statistics.hits += context.found;
     statistics.misses += context.missed;
+    context.reports.send(context);
     if (scripts.ran) for (const effect of scripts.effects) onScriptEffect?.(effect);
   }
 

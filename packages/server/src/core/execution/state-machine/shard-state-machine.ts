@@ -14,6 +14,7 @@ import { type CommandSpec, NOT_RESIDENT, type Reply } from "../commands/index.ts
 import { type ScriptDependencies, ScriptTexts, ShardScripts, StoredLibraries } from "../scripting/index.ts";
 import { AppliedState, PLACES } from "./applied.ts";
 import type { SnapshotStep } from "./cluster-snapshot-format.ts";
+import type { ChangeObserver } from "./change-observer.ts";
 import { COMMAND_LIMITS } from "./command-limits.ts";
 import { CommandRunner, type RunnableSpec } from "./command-runner.ts";
 import type { CommandState } from "./command-state.ts";
@@ -34,6 +35,7 @@ import { SessionFeature } from "./features/sessions.ts";
 import { SlotMoveFeature } from "./features/slot-moves.ts";
 import { StagingFeature } from "./features/staging.ts";
 import { byOpcode } from "./internal-commands.ts";
+import { KeyReports } from "./key-reports.ts";
 import type { KeyWatch } from "./key-watch.ts";
 import { KeyspaceStatistics } from "./keyspace-statistics.ts";
 import { LevelState } from "./level-state.ts";
@@ -184,6 +186,7 @@ export class ShardStateMachine implements StateMachine {
     };
     if (limits.paging !== undefined) this.#state.context.pages.level3Paging = limits.paging;
     this.#state.context.pages.ownership = ownership;
+    this.#state.context.reports = new KeyReports(dependencies?.events);
     this.#commands = commands;
     this.#clockCheckBytes = limits.clockCheckBytes ?? APPLY_CLOCK_CHECK_BYTES;
     this.#features = featuresOf(this.#state, limits);
@@ -235,6 +238,10 @@ export class ShardStateMachine implements StateMachine {
     return this.#features.snapshots.takeSteps();
   }
 
+  observeChanges(observer: ChangeObserver | undefined): void {
+    this.#state.context.reports.observer = observer;
+  }
+
   leaderJobs(node: JobServices, replica: JobReplica): readonly LeaderJob[] {
     return this.#features.all.flatMap((feature) => feature.leaderJobs?.(node, replica) ?? []);
   }
@@ -251,7 +258,7 @@ export class ShardStateMachine implements StateMachine {
   apply(entry: Entry, replies: ReplySink | undefined, pause?: () => boolean): readonly RowNeed[] | undefined {
     const { applied, context } = this.#state;
     if (this.#open !== entry.index) this.#openEntry(entry);
-    this.#runner.isProposer = replies !== undefined;
+    context.reports.isProposer = replies !== undefined;
     this.#runner.transactions.pause = pause;
     const nowMs = Math.max(applied.logTimeMs, this.#decoder.logTimeMs);
     // Reads share the context, so it is set up again each time the entry continues.

@@ -4,6 +4,7 @@ import type { FoundKey, RowNeed } from "../../storage/store/index.ts";
 import type { LargeReplyLimits } from "../admission/index.ts";
 import type { CommandSpec, NOT_RESIDENT, Reply } from "../commands/index.ts";
 import type { AppliedState } from "./applied.ts";
+import type { ChangeObserver } from "./change-observer.ts";
 import type { ClientSessionLimits } from "./client-sessions.ts";
 import type { SnapshotStep } from "./cluster-snapshot-format.ts";
 import type { CommandLimits } from "./command-limits.ts";
@@ -165,6 +166,8 @@ export interface StateMachine {
   takeSnapshotSteps?(): readonly SnapshotStep[];
   /** Reports written keys to `watch` from now on, instead of to the previous one. */
   watchKeys(watch: KeyWatch | undefined): void;
+  /** Reports changed keys to `observer` from now on, instead of to the previous one. */
+  observeChanges?(observer: ChangeObserver | undefined): void;
   /** Creates the background jobs that the replica runs for as long as it has this state machine. */
   leaderJobs(node: JobServices, replica: JobReplica): readonly LeaderJob[];
   /**

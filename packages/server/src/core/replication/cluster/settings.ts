@@ -4,6 +4,8 @@ export interface ClusterSettings {
   readonly atomicMultiKeyCommands: boolean;
   /** A pipelined command begins only when its connection has nothing in flight at another shard. */
   readonly orderedPipelines: boolean;
+  /** The keyspace notifications to send, in the letters of Redis' `notify-keyspace-events`. */
+  readonly notifyKeyspaceEvents: string;
   /** A shard's leadership moves to the node that receives most of its requests from clients that are not redirected. */
   readonly leadersFollowTraffic: boolean;
   /** Leaders serve reads under a lease, without a ReadIndex round. This relies on the rates of the nodes' clocks. */
@@ -17,6 +19,7 @@ export interface ClusterSettings {
 const DEFAULTS: ClusterSettings = {
   atomicMultiKeyCommands: false,
   orderedPipelines: false,
+  notifyKeyspaceEvents: "",
   leadersFollowTraffic: false,
   readLeases: false,
 };

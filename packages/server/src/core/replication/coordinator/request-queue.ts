@@ -27,6 +27,7 @@ export class QueuedRequest implements BatchRequest, Rerouted {
   readonly arrivedMs: number;
   readonly seed: number;
   readonly bytes: number;
+  readonly writer: number | undefined;
   readonly clientOrigin: CommandOrigin | undefined;
   /** The session in which a node has forwarded the request. The coordinator's group keeps it. */
   readonly nodeOrigin: CommandOrigin | undefined;
@@ -40,6 +41,7 @@ export class QueuedRequest implements BatchRequest, Rerouted {
     this.args = args;
     this.arrivedMs = arrivedMs;
     this.seed = seed;
+    this.writer = request.chain;
     this.bytes = args.reduce((bytes, { length }) => bytes + length, 0);
     this.clientOrigin = origin?.isFromClient === true ? origin : undefined;
     this.nodeOrigin = origin?.isFromClient === true ? undefined : origin;

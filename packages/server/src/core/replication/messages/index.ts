@@ -2,6 +2,7 @@
 
 export { type BusyNotice, encodeBusyNotice } from "./busy-notice.ts";
 export * from "./forward.ts";
+export * from "./key-changes.ts";
 export { encodeMessagePart, type MessagePart } from "./message-part.ts";
 export * from "./messages.ts";
 export { encodeQuery, type QueryMessage } from "./query.ts";

@@ -23,6 +23,7 @@ import {
 import { type ClusterMap, decodeMap, type GroupReport, type GroupStep, type NodeLevels } from "../cluster/index.ts";
 import { type BusyNotice, decodeBusyNotice } from "./busy-notice.ts";
 import { decodeForward, decodeForwardReply, type Forward, type ForwardReply } from "./forward.ts";
+import { decodeKeyChangeMessage, type KeyChangeMessage } from "./key-changes.ts";
 import { decodeMessagePart, type MessagePart } from "./message-part.ts";
 import { decodeQuery, type QueryMessage } from "./query.ts";
 import { decodeReplyPiece, decodeReplyPull, type ReplyPiece, type ReplyPull } from "./reply-transfer.ts";
@@ -91,6 +92,7 @@ export interface Published {
 
 /** A decoded message. */
 export type PeerMessage =
+  | KeyChangeMessage
   | { readonly tag: typeof MessageTag.raft; readonly group: GroupId; readonly message: Uint8Array }
   | {
       readonly tag: typeof MessageTag.transfer;
@@ -147,6 +149,11 @@ export function decodeMessage(bytes: Uint8Array): PeerMessage {
       return { tag, published: decodePublished(input) };
     case MessageTag.members:
       return { tag, members: decodeMembers(input.take(input.remaining)) };
+    case MessageTag.feedPoll:
+    case MessageTag.feedStatus:
+    case MessageTag.changes:
+    case MessageTag.keyEvents:
+      return decodeKeyChangeMessage(tag, input);
     case MessageTag.busy:
       return { tag, notice: decodeBusyNotice(input) };
     case MessageTag.part:

@@ -18,4 +18,8 @@ export const MessageTag = {
   busy: 50,
   query: 90,
   queryReply: 91,
+  feedPoll: 60,
+  feedStatus: 61,
+  changes: 62,
+  keyEvents: 63,
 } as const;

@@ -1,4 +1,4 @@
-import { Glob, latin1, utf8 } from "../../base/index.ts";
+import { Glob, LEVEL_2_REQUEST_LIMITS, latin1, utf8 } from "../../base/index.ts";
 import {
   AsyncReply,
   bulkText,
@@ -18,9 +18,12 @@ const PATTERN_LENGTH_MAX = 128;
 export const namePattern = (pattern: Uint8Array): Glob =>
   new Glob(latin1(pattern.subarray(0, PATTERN_LENGTH_MAX)).toLowerCase());
 
+const isUpgraded = ({ requestLimits }: AdminSources["node"]): boolean => requestLimits !== LEVEL_2_REQUEST_LIMITS;
+
 function get(args: readonly Uint8Array[], { redirect }: Caller, { settings, node }: AdminSources): Reply {
   const patterns = args.map(namePattern);
-  const ofCluster = formatClusterSettings(clusterSettingsOf(node.map)).filter(([name]) =>
+  const beforeUpgrade = isUpgraded(node) ? {} : { notifyKeyspaceEvents: settings.eventsBeforeUpgrade };
+  const ofCluster = formatClusterSettings({ ...clusterSettingsOf(node.map), ...beforeUpgrade }).filter(([name]) =>
     patterns.some((pattern) => pattern.matches(name)),
   );
   const found = [...settings.matching(patterns), ...ofCluster]
@@ -41,7 +44,7 @@ function set(args: readonly Uint8Array[], { settings, slow, node }: AdminSources
   for (let at = 0; at < args.length; at += 2) {
     pairs.push([utf8(args[at] as Uint8Array).slice(0, PATTERN_LENGTH_MAX), utf8(args[at + 1] as Uint8Array)]);
   }
-  const change = settings.prepare(pairs);
+  const change = settings.prepare(pairs, isUpgraded(node));
   if (typeof change === "string") return err(change);
   const applyLocally = (): Reply => {
     for (const apply of change.local) apply();

@@ -62,7 +62,7 @@ function serverFields({ serverInfo, node }: AdminSources): Field[] {
   ];
 }
 
-function clientFields({ clients, status, settings }: InfoSources): Field[] {
+function clientFields({ clients, status, settings, tracking }: InfoSources): Field[] {
   const { largestInputBytes, largestOutputBytes } = clients.buffers();
   return [
     ["connected_clients", clients.connected],
@@ -71,7 +71,7 @@ function clientFields({ clients, status, settings }: InfoSources): Field[] {
     ["client_recent_max_input_buffer", largestInputBytes],
     ["client_recent_max_output_buffer", largestOutputBytes],
     ["blocked_clients", clients.blocked],
-    ["tracking_clients", 0],
+    ["tracking_clients", tracking.counts.clients],
     ["monitors", clients.monitors],
     ["incomplete_input_bytes", clients.unfinishedInputBytes],
     ["input_backlog_bytes", clients.backlogBytes],
@@ -132,7 +132,7 @@ function budgetFields(
   ];
 }
 
-function statsFields({ clients, sinceReset, access, pubsub }: AdminSources): Field[] {
+function statsFields({ clients, sinceReset, access, pubsub, tracking }: AdminSources): Field[] {
   const counts = sinceReset.countsOf(clients.counts);
   const { statistics } = sinceReset;
   return [
@@ -165,6 +165,9 @@ function statsFields({ clients, sinceReset, access, pubsub }: AdminSources): Fie
     ["pubsub_channels", pubsub.channelCount],
     ["pubsub_patterns", pubsub.patternCount],
     ["pubsubshard_channels", pubsub.shardChannelCount],
+    ["tracking_total_keys", tracking.counts.keys],
+    ["tracking_total_items", tracking.counts.items],
+    ["tracking_total_prefixes", tracking.counts.prefixes],
     ["pubsub_unread_bytes", pubsub.unread.bytes],
     ["pubsub_subscribers_closed", pubsub.unread.closed],
   ];

@@ -3,6 +3,7 @@ import type { Access, Secrets, User } from "../../execution/acl/index.ts";
 import type { NodeApi } from "../../node/index.ts";
 import type { PubSub } from "../pubsub/index.ts";
 import type { Counts, ResetBaseline, SlowCommands } from "../statistics/index.ts";
+import type { TrackingCounts } from "../tracking/index.ts";
 import type { Settings } from "./settings/index.ts";
 
 /**
@@ -79,6 +80,7 @@ export interface AdminSources {
   readonly slow: SlowCommands;
   readonly sinceReset: ResetBaseline;
   readonly pubsub: PubSub;
+  readonly tracking: { readonly counts: TrackingCounts };
   readonly clients: ClientStatisticsSource;
 }
 

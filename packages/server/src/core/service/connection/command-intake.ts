@@ -15,6 +15,7 @@ import {
   SLOT_NOT_SERVED,
   shardCommandOf,
   validateCommand,
+  word,
   wrongArity,
 } from "../../execution/commands/index.ts";
 import { Parsed, type RequestParser } from "../../execution/resp/index.ts";
@@ -52,6 +53,9 @@ export const CONNECTIONS_INFLIGHT_MAX = 8_192;
  * The number of arguments before the wrapped command: SHERD.ONCE, the session, the sequence number and `ackedBelow`.
  */
 const ONCE_ARGS = 4;
+
+const isCaching = ([subcommand]: readonly Uint8Array[]): boolean =>
+  subcommand !== undefined && word(subcommand) === "caching";
 
 /** A local command, which this node answers without a shard. It waits until all earlier commands have their replies. */
 interface HeldLocal {
@@ -226,6 +230,7 @@ export class CommandIntake {
     const args = new Array<Uint8Array>(count - 1);
     for (let i = 1; i < count; i += 1) args[i - 1] = parser.arg(at + i);
     if (spec?.opcode === 0) spec = shardCommandOf(spec, args);
+    if ((this.#transactions?.queued ?? -1) < 0) this.#client.tracker?.beginCommand(spec);
     const tooLarge = parser.isLarge
       ? this.#large.admit(spec, args, (this.#transactions?.queued ?? -1) >= 0)
       : undefined;
@@ -337,6 +342,8 @@ export class CommandIntake {
   #startLocal(spec: CommandSpec, args: readonly Uint8Array[], origin: CommandOrigin | undefined): boolean {
     if (spec.family === "transactions") return this.#transact(spec, args, origin);
     if (spec.family === "sessions") return this.#changeSession(spec, args);
+    // Clients send CLIENT CACHING before each read of a pipeline, and it concerns only the next command.
+    if (spec.name === "client" && isCaching(args)) return this.#runLocal(spec, args);
     if (!this.#replies.empty || this.#shared.pause.holdsCommand(spec)) return this.#hold({ spec, args, origin });
     // Only expensive local work needs admission control here. A command with an opcode does its work on shards, which
     // apply admission control themselves.
@@ -369,8 +376,16 @@ export class CommandIntake {
   }
 
   #runLocal(spec: CommandSpec, args: readonly Uint8Array[]): boolean {
+    const { tracker } = this.#client;
+    const tracked = tracker && this.#shared.tracking.beginRead(tracker, { spec, args });
     const result = this.#localCommands.execute(spec, args, this.#client);
-    return result instanceof DeferredReply ? this.#await(result) : this.#reply(result);
+    if (result instanceof DeferredReply) {
+      result.tracked = tracked;
+      return this.#await(result);
+    }
+    this.#reply(result);
+    tracked?.replied(result);
+    return true;
   }
 
   #await(deferred: DeferredReply): boolean {
@@ -389,6 +404,7 @@ export class CommandIntake {
     const { timer } = this.#shared;
     timer.completedLocally(deferred.command, reply, timer.sinceUs(deferred.fromUs));
     this.#reply(reply);
+    deferred.tracked?.replied(reply);
     this.#client.wake();
     this.#node.requestIteration();
   }

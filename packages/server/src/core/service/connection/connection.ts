@@ -51,6 +51,12 @@ export class Connection extends Client implements ScheduledWork {
     this.#scheduleIteration();
   }
 
+  override pushAhead(message: PushedMessage): void {
+    for (const bytes of message.bytes(3)) this.replies.out.encoded(bytes);
+    if (this.replies.out.length > CONNECTION_OUTPUT_BYTES_PAUSE) this.#flush();
+    this.#scheduleIteration();
+  }
+
   override revokeAccess(): void {
     this.user = undefined;
     this.#intake.dropHeld();
@@ -127,6 +133,7 @@ export class Connection extends Client implements ScheduledWork {
     this.#intake.close();
     this.replies.streamed.clear();
     if (this.subscriber !== undefined) this.#shared.pubsub.end(this.subscriber);
+    this.#shared.tracking.disable(this);
     if (this.monitors) this.#shared.monitors.remove(this);
     this.#shared.remove(this);
   }

@@ -5,6 +5,7 @@ import type { NodeApi } from "../../node/index.ts";
 import { clusterSettingsOf } from "../../replication/cluster/index.ts";
 import { type Dispatcher, NO_SCRIPT } from "../dispatch/index.ts";
 import { recordCoordinatedWrite } from "../keyspace/index.ts";
+import type { Tracker } from "../tracking/index.ts";
 import { requestRefusalOf } from "./refusals/index.ts";
 import { COORDINATOR, type InFlightRequest, RefusedRequests, type ShardOrder } from "./requests/index.ts";
 import type { Client, SharedState } from "./state/index.ts";
@@ -79,6 +80,7 @@ export class RequestSender {
       request.traced = this.#shared.monitors.size > 0;
       client.replies.holdMessagesAfter(request);
     }
+    if (client.tracker !== undefined) this.#track(client.tracker, request);
     this.#send(request);
     return true;
   }
@@ -91,6 +93,20 @@ export class RequestSender {
     if (!this.#order.isIdle) return false;
     if (request.group !== COORDINATOR) request.group = this.#node.shardOf(request.slot) ?? request.group;
     return true;
+  }
+
+  /** A script's reply lists its calls, as for MONITOR, and so shows which keys it has read. */
+  #track(tracker: Tracker, request: InFlightRequest): void {
+    request.tracked = this.#shared.tracking.beginRead(tracker, request);
+    request.traced ||=
+      request.tracked !== undefined && (request.script !== NO_SCRIPT || request.spec.hasUndeclaredKeys === true);
+    if (!request.write || !tracker.options.isNoLoop) return;
+    // The coordinator keeps no order by the chain, but names it as the writer of the keys.
+    if (request.group === COORDINATOR) {
+      if (this.#chain === NO_CHAIN) this.#chain = this.#dispatcher.nextChain();
+      request.chain = this.#chain;
+    }
+    tracker.wrote(request.chain);
   }
 
   #send(request: InFlightRequest): void {

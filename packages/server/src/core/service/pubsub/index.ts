@@ -14,7 +14,8 @@ export {
   SUBSCRIBER_UNREAD_BYTES_MAX,
   SUBSCRIBER_UNREAD_BYTES_SOFT,
   SUBSCRIBER_UNREAD_SOFT_MS,
+  type SubscriberOutputLimits,
 } from "./output-limits.ts";
 export { PubSub } from "./pubsub.ts";
-export type { PushedMessage } from "./pushed-message.ts";
+export { PushedMessage } from "./pushed-message.ts";
 export { type Receiver, Subscriber, type SubscriptionKind } from "./subscriber.ts";

@@ -1,5 +1,5 @@
 import type { NodeApi } from "../../node/index.ts";
-import type { Subscriber } from "./subscriber.ts";
+import type { Receiver } from "./subscriber.ts";
 
 const KIB = 1024;
 const MIB = 1024 * 1024;
@@ -35,7 +35,7 @@ export class SubscriberOutputLimits {
   closed = 0;
   readonly #node: Pick<NodeApi, "warnRateLimited">;
   readonly #bytesMax: number;
-  readonly #watched: Map<Subscriber, Unread> = new Map();
+  readonly #watched: Map<Receiver, Unread> = new Map();
   /** The total unread output of the tracked subscribers, as last measured. */
   #bytes = 0;
   #nowMs = 0;
@@ -50,8 +50,8 @@ export class SubscriberOutputLimits {
   }
 
   /** Must be called after a message was sent to the subscriber. */
-  pushed(subscriber: Subscriber): void {
-    const bytes = subscriber.receiver.unsentBytes;
+  pushed(subscriber: Receiver): void {
+    const bytes = subscriber.unsentBytes;
     if (bytes <= SUBSCRIBER_UNREAD_BYTES_WATCHED) return;
     this.#track(subscriber, bytes);
     if (bytes > SUBSCRIBER_UNREAD_BYTES_MAX) this.#close(subscriber, "its unread output exceeded the hard limit");
@@ -61,7 +61,7 @@ export class SubscriberOutputLimits {
   onTick(nowMs: number): void {
     this.#nowMs = nowMs;
     for (const subscriber of this.#watched.keys()) {
-      const { unsentBytes } = subscriber.receiver;
+      const { unsentBytes } = subscriber;
       if (unsentBytes <= SUBSCRIBER_UNREAD_BYTES_WATCHED) {
         this.forget(subscriber);
         continue;
@@ -74,14 +74,14 @@ export class SubscriberOutputLimits {
   }
 
   /** Stops tracking a subscriber that has unsubscribed or caught up. */
-  forget(subscriber: Subscriber): void {
+  forget(subscriber: Receiver): void {
     const unread = this.#watched.get(subscriber);
     if (unread === undefined) return;
     this.#bytes -= unread.bytes;
     this.#watched.delete(subscriber);
   }
 
-  #track(subscriber: Subscriber, bytes: number): Unread {
+  #track(subscriber: Receiver, bytes: number): Unread {
     let unread = this.#watched.get(subscriber);
     if (unread === undefined) {
       unread = { bytes: 0, sinceMs: undefined };
@@ -95,7 +95,7 @@ export class SubscriberOutputLimits {
   }
 
   #closeLargest(): void {
-    let largest: Subscriber | undefined;
+    let largest: Receiver | undefined;
     let most = 0;
     for (const [subscriber, { bytes }] of this.#watched) {
       if (bytes <= most) continue;
@@ -106,15 +106,14 @@ export class SubscriberOutputLimits {
       this.#close(largest, "the unread output of all subscribers exceeded the limit, and this subscriber had the most");
   }
 
-  #close(subscriber: Subscriber, why: string): void {
-    const { receiver } = subscriber;
+  #close(subscriber: Receiver, why: string): void {
     const unreadBytes = this.#watched.get(subscriber)?.bytes;
     this.forget(subscriber);
     this.closed += 1;
-    const fields = { client: receiver.id, name: receiver.name, remote: receiver.socket.remoteAddress };
+    const fields = { client: subscriber.id, name: subscriber.name, remote: subscriber.socket.remoteAddress };
     // All slow subscribers share one rate-limit key, so a thousand disconnects produce one log line with a count.
     const all = { ...fields, why, unreadBytes, closedSinceStart: this.closed };
     this.#node.warnRateLimited("slow subscriber", "a subscriber that does not read its messages was closed", all);
-    receiver.kill();
+    subscriber.kill();
   }
 }

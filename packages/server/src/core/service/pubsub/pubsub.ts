@@ -149,7 +149,7 @@ export class PubSub {
     for (const kind of KINDS) {
       for (const mapKey of subscriber.names[kind]) this.unsubscribe(subscriber, kind, keyOfMapKey(mapKey));
     }
-    this.unread.forget(subscriber);
+    this.unread.forget(subscriber.receiver);
   }
 
   #subscribersFor(kind: SubscriptionKind, name: string): Set<Subscriber> {
@@ -227,7 +227,7 @@ export class PubSub {
     // A slow subscriber may be disconnected and removed from the set during this loop, which is safe for a `Set`.
     for (const subscriber of subscribers) {
       subscriber.receiver.push(message);
-      this.unread.pushed(subscriber);
+      this.unread.pushed(subscriber.receiver);
     }
     return count;
   }

@@ -4,12 +4,14 @@ import { ReplyWriter, type RespVersion } from "../../execution/resp/index.ts";
 
 const bulk = (bytes: Uint8Array): Reply => ({ type: "bulk", bytes });
 
-type MessageKind = "message" | "pmessage" | "smessage";
+type MessageKind = "message" | "pmessage" | "smessage" | "invalidate" | "tracking-redir-broken";
 
 const KIND_BYTES: Readonly<Record<MessageKind, Uint8Array>> = {
   message: utf8Bytes("message"),
   pmessage: utf8Bytes("pmessage"),
   smessage: utf8Bytes("smessage"),
+  invalidate: utf8Bytes("invalidate"),
+  "tracking-redir-broken": utf8Bytes("tracking-redir-broken"),
 };
 
 /** A message for subscribers. It is encoded once per RESP version, however many subscribers there are. */
@@ -19,8 +21,11 @@ export class PushedMessage {
   #resp3: readonly Uint8Array[] | undefined;
 
   /** The fields are not copied, so the caller must not modify them. */
-  constructor(kind: MessageKind, ...fields: readonly Uint8Array[]) {
-    this.reply = { type: "push", items: [bulk(KIND_BYTES[kind]), ...fields.map(bulk)] };
+  constructor(kind: MessageKind, ...fields: readonly (Uint8Array | Reply)[]) {
+    this.reply = {
+      type: "push",
+      items: [bulk(KIND_BYTES[kind]), ...fields.map((field) => (field instanceof Uint8Array ? bulk(field) : field))],
+    };
   }
 
   /** Returns the encoded message as a sequence of buffers. */

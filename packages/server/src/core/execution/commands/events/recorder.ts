@@ -3,7 +3,7 @@ import { selectedDatabase } from "../slots.ts";
 import { type CommandContext, type CommandSpec, NOT_RESIDENT, type Reply } from "../types.ts";
 import { keysOf } from "../validate.ts";
 import { CLASS_OF_EVENT, type EventClass, type EventName } from "./classes.ts";
-import type { EventRecorder, EventRule, KeyChange, KeyEvent, RanCommand } from "./types.ts";
+import type { EventRecorder, EventRule, EventSink, KeyChange, KeyEvent, RanCommand } from "./types.ts";
 
 /**
  * One command, transaction or script emits events up to this size, and further ones are dropped. It is the hard limit of
@@ -75,6 +75,10 @@ export class KeyEvents implements EventRecorder {
     }
   }
 }
+
+/** Returns the recorder for the next command, or undefined if notifications are off. */
+export const recorderFor = (sink: EventSink | undefined): KeyEvents | undefined =>
+  sink === undefined || sink.classes === "" ? undefined : new KeyEvents(sink.classes);
 
 /** Observes one handler, and then shows its rule what the handler has done. */
 class RunningCommand implements RanCommand {

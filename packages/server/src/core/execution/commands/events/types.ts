@@ -54,3 +54,11 @@ export interface EventRecorder {
   nested(): EventRecorder;
   append(nested: EventRecorder): void;
 }
+
+/** Sends keyspace notifications. All shards of a node and its coordinator share one. */
+export interface EventSink {
+  /** The classes of events to record, as `eventClassesOf` returns them. It is empty while notifications are off. */
+  readonly classes: string;
+  /** The sink keeps the events, so they must not be views of a buffer that is reused. */
+  send(events: readonly KeyEvent[], dropped: number): void;
+}

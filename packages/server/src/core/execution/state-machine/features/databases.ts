@@ -39,12 +39,14 @@ export const databaseFeature = (state: CommandState): ShardFeature<"swap" | "flu
     swap({ args }, place) {
       if (state.participant.held !== undefined) return NEEDS_COORDINATOR;
       const [one, other] = args[0] as Uint8Array;
+      state.context.reports.observer?.allChanged();
       swapDatabases(state, one as number, other as number, place);
       return OK;
     },
     flush({ slot }) {
       if (state.participant.held !== undefined) return NEEDS_COORDINATOR;
       const isAll = !isInAnySlots(slot) || state.context.level === LEVEL_1;
+      state.context.reports.observer?.allChanged();
       flushDatabase(state, isAll ? undefined : state.databases.numberOf(databaseOf(slot)));
       return OK;
     },

@@ -1,7 +1,9 @@
 import { ByteReader } from "../../../base/index.ts";
 import {
   deleteExpiredFields,
+  EXPIRED_FIELDS,
   NEEDS_COORDINATOR,
+  NO_EVENTS,
   NOT_RESIDENT,
   OK,
   prefetchExpiredFields,
@@ -33,7 +35,9 @@ export function expiryFeature(state: ShardState): ShardFeature<"time" | "expireK
         if (state.ownership.excludes(slot)) return OK;
         if (state.participant.held?.blocksKey(slot, args[0] as Uint8Array) === true) return NEEDS_COORDINATOR;
         context.begin(limits);
-        return context.deleteIfExpired(slot, args[0] as Uint8Array) ? OK : NOT_RESIDENT;
+        const run = () => (context.deleteIfExpired(slot, args[0] as Uint8Array) ? OK : NOT_RESIDENT);
+        // The recorder emits `expired` itself, for any command that removes an expired row.
+        return context.reports.runOperation(context, { run, events: NO_EVENTS }, slot);
       },
       expireFields({ slot, args }, place) {
         if (state.ownership.excludes(slot)) return OK;
@@ -41,7 +45,8 @@ export function expiryFeature(state: ShardState): ShardFeature<"time" | "expireK
         context.version = place;
         context.begin(limits);
         context.locks = state.participant.held;
-        const reply = deleteExpiredFields(context, slot, key, new ByteReader(fieldsMax).u32());
+        const run = () => deleteExpiredFields(context, slot, key, new ByteReader(fieldsMax).u32());
+        const reply = context.reports.runOperation(context, { run, events: EXPIRED_FIELDS }, slot);
         return reply === NOT_RESIDENT ? context.outcomeOfAbort() : reply;
       },
     },

@@ -117,6 +117,7 @@ export class ParticipantFeature implements ShardFeature<Operation>, CommandGuard
     const answered = this.answeredWrites(prepare);
     if (answered.length > 0) return bulk(VOTE_CODEC.encode({ isYes: false, answered }));
     this.#join(prepare.batch).prepare(prepare, bytes);
+    this.#state.context.reports.prepared(prepare.changes);
     return YES;
   }
 
@@ -131,6 +132,7 @@ export class ParticipantFeature implements ShardFeature<Operation>, CommandGuard
         if (!applyChanges(this.#state, changes, place)) return NOT_RESIDENT;
         for (const reply of changes.replies) this.#sessions.recordForClient(reply);
         this.#moves.handOver(changes);
+        context.reports.committed(changes);
         participant.applied = held.id;
         participant.appliedVersion = place;
       }

@@ -1,9 +1,10 @@
 import { type ByteReader, type ByteWriter, latin1, latin1Bytes, ShortInput, type Slot } from "../../../base/index.ts";
 import type { UnlinkedPage } from "../../../storage/btree/index.ts";
 import { newRow, type RowKind } from "../../../storage/store/index.ts";
-import { type Reply, type RowChange, replyBytes } from "../../commands/index.ts";
 import { type LibraryUpdate, readLibraryUpdate, writeLibraryUpdate } from "../../scripting/index.ts";
+import { type KeyEvent, type Reply, type RowChange, replyBytes } from "../../commands/index.ts";
 import type { CommandOrigin } from "../entry.ts";
+import { readKeyEvents, writeKeyEvents } from "../key-event-format.ts";
 import {
   type Acquisition,
   type Release,
@@ -72,6 +73,10 @@ export interface ShardChanges {
   readonly release?: Release | undefined;
   readonly acquisition?: Acquisition | undefined;
   readonly libraries?: LibraryUpdate | undefined;
+  /** For each of `rows`, the chain id of the only connection that has written it, or NO_CHAIN. It may be empty. */
+  readonly writers?: readonly number[] | undefined;
+  /** The keyspace notifications that the shard's leader sends when it applies the changes. */
+  readonly events?: readonly KeyEvent[] | undefined;
 }
 
 export const NO_CHANGES: ShardChanges = { flushes: [], values: [], rows: [], swaps: [], scripts: [], replies: [] };
@@ -158,6 +163,8 @@ export function writeChanges(out: ByteWriter, changes: ShardChanges): void {
   writeOptional(out, changes.release, writeRelease);
   writeOptional(out, changes.acquisition, writeAcquisition);
   writeOptional(out, changes.libraries, writeLibraryUpdate);
+  writeOptional(out, changes.writers, (_, writers) => writeList(out, writers, (_, writer) => out.u32(writer)));
+  writeOptional(out, changes.events, writeKeyEvents);
 }
 
 /** The result holds views of the input. */
@@ -171,4 +178,6 @@ export const readChanges = (input: ByteReader): ShardChanges => ({
   release: readOptional(input, readRelease),
   acquisition: readOptional(input, readAcquisition),
   libraries: readOptional(input, readLibraryUpdate),
+  writers: readOptional(input, () => readList(input, () => input.u32())),
+  events: readOptional(input, readKeyEvents),
 });

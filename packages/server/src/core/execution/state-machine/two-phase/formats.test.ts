@@ -46,6 +46,8 @@ const changes: ShardChanges = {
       },
     ],
   },
+  writers: [77, 0],
+  events: [{ name: "hset", database: 3, key: key.key }],
 };
 
 const sample = <Message>(codec: Codec<Message>, message: Message) => [codec as Codec<unknown>, message] as const;

@@ -1,3 +1,4 @@
+import { normalizeEventSetting } from "../../../execution/commands/index.ts";
 import type { ClusterSettings } from "../../../replication/cluster/index.ts";
 import type { Problem } from "./setting.ts";
 
@@ -17,9 +18,15 @@ const yesOrNo = (name: string): Syntax<boolean> => ({
   },
 });
 
+export function parseEventClasses(text: string): Problem | { readonly value: string } {
+  const value = normalizeEventSetting(text);
+  return value === undefined ? "Invalid event class character. Use 'Ag$lshzxeKEtmdn'." : { value };
+}
+
 const SYNTAX: { readonly [Field in keyof ClusterSettings]: Syntax<ClusterSettings[Field]> } = {
   atomicMultiKeyCommands: yesOrNo("atomic-multi-key-commands"),
   orderedPipelines: yesOrNo("ordered-pipelines"),
+  notifyKeyspaceEvents: { name: "notify-keyspace-events", format: (value) => value, parse: parseEventClasses },
   leadersFollowTraffic: yesOrNo("leaders-follow-traffic"),
   readLeases: yesOrNo("read-leases"),
 };

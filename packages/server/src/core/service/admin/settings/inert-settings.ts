@@ -46,16 +46,6 @@ const savePoints: Validator = (text) => {
   return right && text.length <= VALUE_LENGTH_MAX ? { normalized: text } : "Invalid save parameters";
 };
 
-const EVENT_CLASSES = "g$lshzxetd";
-/** Classes of keyspace notifications, normalized to Redis' order. The set of all classes becomes `A`. */
-const events: Validator = (text) => {
-  if (!/^[Ag$lshzxeKEtmdn]{0,64}$/.test(text)) return "Invalid event class character. Use 'Ag$lshzxeKEtmdn'.";
-  const classes = Array.from(EVENT_CLASSES).filter((one) => text.includes(one) || text.includes("A"));
-  const shown = classes.length === EVENT_CLASSES.length ? "A" : classes.join("");
-  const others = Array.from("KEmn").filter((one) => text.includes(one));
-  return { normalized: shown + others.join("") };
-};
-
 interface Definition {
   /** The current name, followed by older aliases, separated by spaces. */
   readonly names: string;
@@ -82,11 +72,9 @@ const of = (validate: Validator, defaults: Readonly<Record<string, string>>): De
 
 /**
  * Redis 7 settings that clients, frameworks and operators' scripts change, and that have no counterpart in sherd. They
- * tune encodings, expiry, lazy freeing, persistence and replication. Keyspace notifications are included, because
- * frameworks enable them at start-up and work without them.
+ * tune encodings, expiry, lazy freeing, persistence and replication.
  */
 const DEFINITIONS: readonly Definition[] = [
-  ...of(events, { "notify-keyspace-events": "" }),
   ...of(savePoints, { save: "" }),
   ...of(yesNo, {
     activedefrag: "no",
@@ -138,7 +126,6 @@ const DEFINITIONS: readonly Definition[] = [
     "set-max-intset-entries": "512",
     "set-max-listpack-entries": "128",
     "stream-node-max-entries": "100",
-    "tracking-table-max-keys": "1000000",
     "zset-max-listpack-entries zset-max-ziplist-entries": "128",
   }),
   ...of(integer(0n, INT32_MAX), {

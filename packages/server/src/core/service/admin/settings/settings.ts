@@ -1,7 +1,7 @@
 import { type Glob } from "../../../base/index.ts";
 import type { ClusterSettings } from "../../../replication/cluster/index.ts";
 import { SLOWLOG_LENGTH_MAX } from "../../statistics/index.ts";
-import { parseClusterSetting } from "./cluster-settings.ts";
+import { parseClusterSetting, parseEventClasses } from "./cluster-settings.ts";
 import { fixedSettings } from "./fixed-settings.ts";
 import { inertSettings } from "./inert-settings.ts";
 import { integerProblem, type Problem, type Setting } from "./setting.ts";
@@ -17,6 +17,7 @@ type NumberField =
   | "timeoutSeconds"
   | "tcpKeepaliveSeconds"
   | "clientsMax"
+  | "trackedKeysMax"
   | "slowlogSlowerThanUs"
   | "slowlogLength"
   | "largeRequestBytes"
@@ -43,6 +44,10 @@ export class Settings {
   /** The idle time before TCP keepalive probes start. A change affects new connections only. 0 disables keepalive. */
   tcpKeepaliveSeconds: number = TCP_KEEPALIVE_SECONDS_DEFAULT;
   clientsMax: number = CONNECTIONS_MAX;
+  /** The keys that the node remembers for client-side caching. With 0, only their memory is limited. */
+  trackedKeysMax = 1_000_000;
+  /** Until the cluster is at format level 3, `notify-keyspace-events` is only stored here, and has no effect. */
+  eventsBeforeUpgrade = "";
   /** Commands that take at least this long are added to the slow log. -1 disables the slow log. */
   slowlogSlowerThanUs = 10_000;
   slowlogLength = 128;
@@ -76,13 +81,16 @@ export class Settings {
   }
 
   /** Validates the values without changing anything. Returns the error for the first invalid one. */
-  prepare(pairs: readonly (readonly [name: string, value: string])[]): Problem | SettingsChange {
+  prepare(pairs: readonly (readonly [name: string, value: string])[], isUpgraded = true): Problem | SettingsChange {
     const local: (() => void)[] = [];
     let cluster: Partial<ClusterSettings> | undefined;
     const seen = new Set<string>();
     for (const [given, value] of pairs) {
       const name = given.toLowerCase();
-      const accepted = this.#byName.get(name)?.accept(value) ?? parseClusterSetting(name, value);
+      const accepted =
+        name === "notify-keyspace-events" && !isUpgraded
+          ? this.#acceptEventsBeforeUpgrade(value)
+          : (this.#byName.get(name)?.accept(value) ?? parseClusterSetting(name, value));
       if (accepted === undefined) return `Unknown option or number of arguments for CONFIG SET - '${given}'`;
       const change = seen.has(name) ? "duplicate parameter" : accepted;
       if (typeof change === "string") {
@@ -93,6 +101,11 @@ export class Settings {
       else cluster = { ...cluster, ...change };
     }
     return { local, cluster };
+  }
+
+  #acceptEventsBeforeUpgrade(text: string): Problem | (() => void) {
+    const parsed = parseEventClasses(text);
+    return typeof parsed === "string" ? parsed : () => void (this.eventsBeforeUpgrade = parsed.value);
   }
 
   #live(): Setting[] {
@@ -107,6 +120,7 @@ export class Settings {
     return [
       number("timeout", timeout, "timeoutSeconds"),
       number("tcp-keepalive", timeout, "tcpKeepaliveSeconds"),
+      number("tracking-table-max-keys", [0, Number.MAX_SAFE_INTEGER], "trackedKeysMax"),
       number("maxclients", [1, CONNECTIONS_MAX], "clientsMax"),
       number("slowlog-log-slower-than", threshold, "slowlogSlowerThanUs"),
       number("slowlog-max-len", length, "slowlogLength"),

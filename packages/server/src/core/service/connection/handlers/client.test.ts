@@ -234,7 +234,7 @@ test("CLIENT validates its arguments as Redis does", () => {
     [`pause ${CLIENT_PAUSE_MS_MAX + 1}`]: `timeout is out of range: at most ${CLIENT_PAUSE_MS_MAX} ms`,
     "no-evict foo": "syntax error",
     "tracking foo": "syntax error",
-    "tracking on": "keys are not tracked here: sherd has no server-assisted client-side caching",
+    "tracking on prefix a": "PREFIX option requires BCAST mode to be enabled",
     "unblock x": "value is not an integer or out of range",
     "unblock 9 foo": "CLIENT UNBLOCK reason should be TIMEOUT or ERROR",
     "caching yes":

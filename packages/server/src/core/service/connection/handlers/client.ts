@@ -19,6 +19,7 @@ import {
   wrongForm,
   ZERO,
 } from "../../../execution/commands/index.ts";
+import { redirectOf } from "../../tracking/index.ts";
 import { type Client, PauseMode, type SharedState } from "../state/index.ts";
 import { clientsMatching, clientTypeNamed, clientTypeOf } from "./client-filter.ts";
 import { NAME_CHARACTERS, nameFrom } from "./client-name.ts";
@@ -28,17 +29,25 @@ export const CLIENT_PAUSE_MS_MAX: number = 31 * 24 * 60 * 60 * 1000;
 
 const UNBLOCKED = errorReply("UNBLOCKED", "client unblocked via CLIENT UNBLOCK");
 
-const NO_TRACKING = err("keys are not tracked here: sherd has no server-assisted client-side caching");
-
 /** The memory of an open connection apart from its buffers: the connection, parser, writer and socket objects. */
 const CONNECTION_BYTES = 4_096;
 
 /**
- * Redis' client flags: O for MONITOR, P for subscriptions, x for MULTI, b for blocked, r for READONLY, and N for none.
+ * Redis' client flags: O for MONITOR, P for subscriptions, x for MULTI, b for blocked, t for tracking, R for a
+ * broken redirect, B for BCAST, r for READONLY, and N for none.
  */
-function flagsOf({ load, subscriber, monitors, stale, blockedBy }: Client): string {
+function flagsOf({ load, subscriber, monitors, isReadOnly, blockedBy, tracker }: Client): string {
   const listens = (subscriber?.total ?? 0) > 0;
-  const letters = { O: monitors, P: listens, x: load.queued >= 0, b: blockedBy !== undefined, r: stale };
+  const letters = {
+    O: monitors,
+    P: listens,
+    x: load.queued >= 0,
+    b: blockedBy !== undefined,
+    t: tracker !== undefined,
+    R: tracker?.isRedirectBroken === true,
+    B: tracker?.options.mode === "bcast",
+    r: isReadOnly,
+  };
   const flags = Object.entries(letters).map(([letter, is]) => (is ? letter : ""));
   return flags.join("") || "N";
 }
@@ -82,7 +91,7 @@ function describe(client: Client, { serverInfo, nowMs }: SharedState): string {
     ["events", "r"],
     ["cmd", client.lastCommand?.name ?? "NULL"],
     ["user", client.user?.name ?? DEFAULT_USER],
-    ["redir", -1],
+    ["redir", redirectOf(client)],
     ["resp", client.resp],
     ["lib-name", client.libraryName],
     ["lib-ver", client.libraryVersion],
@@ -185,21 +194,9 @@ function unblock([given, reason, ...rest]: readonly Uint8Array[], { all }: Share
 const onOff = ([mode]: readonly Uint8Array[]): Reply =>
   /^(on|off)$/.test(word(mode as Uint8Array)) ? OK : SYNTAX_ERROR;
 
-/** The options of CLIENT TRACKING that have no value. They are accepted with OFF, which has no effect. */
-const isTrackingOption = (arg: Uint8Array): boolean => /^(bcast|optin|optout|noloop)$/.test(word(arg));
-
-function tracking([given, ...options]: readonly Uint8Array[]): Reply {
-  const mode = word(given as Uint8Array);
-  if (mode === "on") return NO_TRACKING;
-  return mode === "off" && options.every(isTrackingOption) ? OK : SYNTAX_ERROR;
-}
-
 export const clientHandlers = (shared: SharedState): NodeHandlers<Client> => ({
-  "client|caching": () =>
-    err("CLIENT CACHING can be called only when the client is in tracking mode with OPTIN or OPTOUT mode enabled"),
   "client|capa": () => OK,
   "client|getname": (_, { name }) => (name === "" ? NIL : bulkText(name)),
-  "client|getredir": () => integer(-1),
   "client|id": (_, { id }) => integer(id),
   "client|info": (_, client) => verbatim(`${describe(client, shared)}\n`),
   "client|kill": (args, client) => kill(args, client, shared),
@@ -215,15 +212,6 @@ export const clientHandlers = (shared: SharedState): NodeHandlers<Client> => ({
     client.name = name;
     return OK;
   },
-  "client|tracking": tracking,
-  "client|trackinginfo": () => ({
-    type: "map",
-    entries: [
-      [bulkText("flags"), { type: "set", items: [bulkText("off")] }],
-      [bulkText("redirect"), integer(-1)],
-      [bulkText("prefixes"), { type: "array", items: [] }],
-    ],
-  }),
   "client|unblock": (args) => unblock(args, shared),
   "client|unpause"() {
     shared.unpause();

@@ -18,11 +18,11 @@ function select([arg]: readonly Uint8Array[], client: Client): Reply {
   return OK;
 }
 
-function reset(client: Client, { access, pubsub, monitors }: SharedState): Reply {
+function reset(client: Client, { access, pubsub, monitors, tracking }: SharedState): Reply {
   client.user = access.initial;
   client.resp = 2;
   client.name = "";
-  client.stale = false;
+  client.isReadOnly = false;
   client.atomicMultiKeyCommands = undefined;
   client.orderedPipelines = undefined;
   client.redirect = client.isOnClusterPort;
@@ -31,6 +31,7 @@ function reset(client: Client, { access, pubsub, monitors }: SharedState): Reply
   client.replies.silence(0);
   client.transaction?.end();
   if (client.subscriber !== undefined) pubsub.end(client.subscriber);
+  tracking.disable(client);
   monitors.remove(client);
   client.monitors = false;
   return RESET;
@@ -56,11 +57,11 @@ export const connectionHandlers = (shared: SharedState): NodeHandlers<Client> =>
     return OK;
   },
   readonly(_, client) {
-    client.stale = true;
+    client.isReadOnly = true;
     return OK;
   },
   readwrite(_, client) {
-    client.stale = false;
+    client.isReadOnly = false;
     return OK;
   },
   reset: (_, client) => reset(client, shared),

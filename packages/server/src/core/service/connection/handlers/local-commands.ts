@@ -10,6 +10,7 @@ import {
 } from "../../../execution/commands/index.ts";
 import { adminHandlers, type ClientStatisticsSource } from "../../admin/index.ts";
 import { pubsubHandlers } from "../../pubsub/index.ts";
+import { trackingHandlers } from "../../tracking/index.ts";
 import { subcommandOrArityError } from "../refusals/index.ts";
 import { DeferredReply } from "../requests/index.ts";
 import type { Client, SharedState } from "../state/index.ts";
@@ -24,13 +25,14 @@ export class LocalCommands {
   readonly #handlers: ReadonlyMap<CommandSpec, NodeHandler<Client>>;
 
   constructor(shared: SharedState, clients: ClientStatisticsSource) {
-    const { node, serverInfo, access, settings, slow, sinceReset, pubsub } = shared;
-    const admin = adminHandlers({ node, serverInfo, access, settings, slow, sinceReset, pubsub, clients });
+    const { node, serverInfo, access, settings, slow, sinceReset, pubsub, tracking } = shared;
+    const admin = adminHandlers({ node, serverInfo, access, settings, slow, sinceReset, pubsub, tracking, clients });
     const keyspace = shared.dispatcher.handlers;
     this.#shared = shared;
     this.#handlers = bySpec({
       ...connectionHandlers(shared),
       ...clientHandlers(shared),
+      ...trackingHandlers(shared),
       ...authHandlers(shared),
       ...pubsubHandlers(pubsub, node),
       ...admin,

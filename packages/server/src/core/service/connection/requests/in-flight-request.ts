@@ -4,6 +4,7 @@ import { type CommandSpec, needsCoordinator, type Reply, replyBytes } from "../.
 import { type CommandOrigin, NO_CHAIN } from "../../../execution/state-machine/index.ts";
 import { type CostedRequest, NO_SCRIPT } from "../../dispatch/index.ts";
 import { type CommandStatistics, recordReply, type Sender, type TimedRequest } from "../../statistics/index.ts";
+import type { TrackedRead } from "../../tracking/index.ts";
 
 /**
  * The `group` of a request that goes to the coordinator, which may not have a group yet. No command of a client goes to
@@ -15,10 +16,13 @@ export const COORDINATOR: GroupId = META_GROUP;
 export class ReplyEntry {
   reply: Reply | undefined;
   next: ReplyEntry | undefined;
+  /** Set if the client may cache the reply. */
+  tracked: TrackedRead | undefined;
 
   constructor(reply: Reply | undefined) {
     this.reply = reply;
     this.next = undefined;
+    this.tracked = undefined;
   }
 }
 

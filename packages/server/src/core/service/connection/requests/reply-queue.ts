@@ -181,6 +181,7 @@ export class ReplyQueue {
     while (entry?.reply !== undefined) {
       if (entry !== request) this.#countWaiting(entry.reply, -1);
       this.#write(entry.reply);
+      entry.tracked?.replied(entry.reply);
       this.length -= 1;
       if (entry === this.#messagesAfter) this.#messagesAfter = undefined;
       const written: ReplyEntry = entry;

@@ -10,6 +10,7 @@ import {
   type RespVersion,
 } from "../../../execution/resp/index.ts";
 import type { PubSubClient, PushedMessage, Subscriber } from "../../pubsub/index.ts";
+import type { Tracker, TrackingClient } from "../../tracking/index.ts";
 import {
   type ClientSocket,
   type InFlightRequest,
@@ -58,7 +59,7 @@ export interface ClientLoad {
  * The state of one client: its identity, settings, input and replies. Handlers, limits and ACL checks see only this
  * class. The subclass `Connection` adds the behaviour.
  */
-export abstract class Client implements RequestOwner, PubSubClient {
+export abstract class Client implements RequestOwner, PubSubClient, TrackingClient {
   readonly id: number;
   /** The client gets MOVED instead of having its commands forwarded, as cluster clients expect. */
   redirect: boolean;
@@ -70,8 +71,8 @@ export abstract class Client implements RequestOwner, PubSubClient {
   name = "";
   libraryName = "";
   libraryVersion = "";
-  /** The client sent READONLY, so any replica may serve its reads. */
-  stale = false;
+  /** The client sent READONLY. */
+  isReadOnly = false;
   /** These two are set by SHERD.OPTION. While they are undefined, the settings of the cluster apply. */
   atomicMultiKeyCommands: boolean | undefined;
   orderedPipelines: boolean | undefined;
@@ -98,6 +99,8 @@ export abstract class Client implements RequestOwner, PubSubClient {
   deferredReply: AsyncReply | undefined;
   /** Undefined until the first subscription. */
   subscriber: Subscriber | undefined;
+  /** Undefined unless CLIENT TRACKING is on. */
+  tracker: Tracker | undefined;
   /** Undefined until the first MULTI or WATCH. */
   transaction: HeldTransaction | undefined;
   /** The socket is closed. Commands in flight still execute, and their replies are discarded. */
@@ -138,6 +141,11 @@ export abstract class Client implements RequestOwner, PubSubClient {
     this.parser = new RequestParser(input, access, node);
     this.replies = new ReplyQueue(socket, this.order, replyMemory);
     this.user = access.initial;
+  }
+
+  /** Any replica may serve the present command. A tracked read must not be older than the last invalidation. */
+  get stale(): boolean {
+    return this.isReadOnly && this.tracker?.tracksCommand !== true;
   }
 
   get resp(): RespVersion {
@@ -209,6 +217,7 @@ export abstract class Client implements RequestOwner, PubSubClient {
   abstract onIterationEnd(): void;
   /** Sends a pub/sub message. */
   abstract push(message: PushedMessage): void;
+  abstract pushAhead(message: PushedMessage): void;
   /** Sends output that is not the reply to a command, such as a MONITOR line. */
   abstract sendUnsolicited(reply: Reply): void;
   /** Accepts no further commands, and closes the connection once all replies are sent. */

@@ -8,6 +8,7 @@ import { type ServerInfo, Settings } from "../../admin/index.ts";
 import { Dispatcher } from "../../dispatch/index.ts";
 import { PubSub } from "../../pubsub/index.ts";
 import { CommandStatistics, CommandTimer, ResetBaseline, SlowCommands } from "../../statistics/index.ts";
+import { Tracking } from "../../tracking/index.ts";
 import type { Client } from "./client.ts";
 import { ClientPause } from "./client-pause.ts";
 import { Backlogs } from "./input-backlog.ts";
@@ -59,6 +60,7 @@ export class SharedState {
   readonly access: Access;
   readonly settings: Settings;
   readonly pubsub: PubSub;
+  readonly tracking: Tracking;
   readonly budget: MemoryBudget;
   readonly input: SharedInput;
   readonly backlogs: Backlogs<Client>;
@@ -94,6 +96,8 @@ export class SharedState {
     this.access = new Access(serverInfo.secrets);
     this.settings = new Settings(serverInfo.directory, serverInfo.debugCommand);
     this.pubsub = new PubSub(node, this.budget.outputBytes);
+    const { outputBytes } = this.budget;
+    this.tracking = new Tracking({ node, unread: this.pubsub.unread, settings: this.settings, outputBytes });
     this.slow = new SlowCommands(this.settings, () => serverInfo.wallMs());
     this.timer = new CommandTimer(this.statistics, this.slow, () => serverInfo.uptimeMs());
     this.waits = new ReplicaWaits(node);
@@ -120,6 +124,10 @@ export class SharedState {
 
   get all(): IterableIterator<Client> {
     return this.clients.values();
+  }
+
+  clientById(id: number): Client | undefined {
+    return this.clients.get(id);
   }
 
   remove(client: Client): void {

@@ -36,7 +36,9 @@ import { MapPages } from "../../../execution/commands/testing/map-pages.ts";
 import { databaseIn, keyIn, keysInMap, nameOf } from "../../../execution/commands/testing/names.ts";
 import { testScripts } from "../../../execution/scripting/testing/scripts.ts";
 import {
+  type ChangeListener,
   type ChangeUsers,
+  type KeyChanges,
   type LatencySource,
   type LeaderHint,
   type NodeApi,
@@ -314,6 +316,16 @@ export class FakeNode implements NodeApi {
     this.mapIsCurrent = true;
     for (const listener of this.#onMap) listener();
   }
+
+  /** Tests call the listener themselves. */
+  readonly keyChanges: KeyChanges & { listener?: ChangeListener; coversAll: boolean } = {
+    coversAll: true,
+    covers: () => this.keyChanges.coversAll,
+    renew: () => {},
+    listen: (listener) => {
+      this.keyChanges.listener = listener;
+    },
+  };
 
   publish({ sharded, channel, message }: Published): void {
     this.published.push({ sharded, channel: latin1(channel), message: latin1(message) });

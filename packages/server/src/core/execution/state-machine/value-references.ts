@@ -1,0 +1,46 @@
+import { LEVEL_3, type Level, type Slot } from "../../base/index.ts";
+import { exclusiveIdOf, hasLegacyId, idOf } from "../../storage/btree/index.ts";
+import { RowKind } from "../../storage/store/index.ts";
+import { type RowChange, slotFor } from "../commands/index.ts";
+import type { ShardPages } from "./shard-pages.ts";
+
+/** Returns the value id in a head row, or 0 if there is none. From level 3 on, a legacy id counts as none. */
+const trustedIdOf = (level: Level, payload: Uint8Array): number =>
+  level < LEVEL_3 ? idOf(payload) : exclusiveIdOf(payload);
+
+/** Returns a name that identifies a value. At level 2 only the id counts, even for values in different slots. */
+const nameOf = (level: Level, slot: Slot, id: number): string => `${level < LEVEL_3 ? 0 : slot} ${id}`;
+
+/** Returns the names of the values with pages that the new rows hold. */
+export function valuesIn(level: Level, changes: readonly RowChange[]): Set<string> {
+  const names = new Set<string>();
+  for (const { slot, key, row } of changes) {
+    const id = row === null || row.kind === RowKind.string ? 0 : trustedIdOf(level, row.payload);
+    if (id !== 0) names.add(nameOf(level, slotFor(slot, key), id));
+  }
+  return names;
+}
+
+/**
+ * Whether the pages of the head row `payload` are still in use, by the key's next head row or by one of the `retained`
+ * values. Format level 2 could give the same id to several values. Level 3 calls an id from that time a legacy id, and
+ * does not trust it to identify a value (see `btree/value-id.ts`).
+ */
+export function isStillReferenced(
+  { level, pages }: { readonly level: Level; readonly pages: ShardPages },
+  slot: Slot,
+  key: Uint8Array,
+  payload: Uint8Array,
+  next: Uint8Array | undefined,
+  retained: ReadonlySet<string> | undefined,
+): boolean {
+  const id = idOf(payload);
+  if (level >= LEVEL_3 && hasLegacyId(payload)) {
+    // Keys may share a legacy id, but it never moves between keys. If this key keeps the id, it keeps the value.
+    if (next !== undefined && hasLegacyId(next)) return idOf(next) === id;
+    // Otherwise the pages stay in use only if this command has claimed the id, making it exclusive to this value.
+    if (!pages.isClaimedBy(slot, id, key)) return false;
+  }
+  if (next !== undefined && trustedIdOf(level, next) === id) return true;
+  return retained?.has(nameOf(level, slot, id)) === true;
+}

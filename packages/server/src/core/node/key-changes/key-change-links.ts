@@ -1,0 +1,61 @@
+import type { NodeId } from "../../base/index.ts";
+import type { Env } from "../../env/index.ts";
+import { encodeKeyChangeMessage, type KeyChangeMessage, MessageTag } from "../../replication/messages/index.ts";
+import { ChangeReceiver } from "./change-receiver.ts";
+import { ChangeSender, type ChangeSenderDependencies } from "./change-sender.ts";
+import { EventBroadcast, type EventBroadcastDependencies } from "./event-broadcast.ts";
+import { QUEUED_BYTES_MAX } from "./limits.ts";
+
+type Dependencies = EventBroadcastDependencies & Omit<ChangeSenderDependencies, "send"> & { readonly env: Env };
+
+/** Connects the parts of this folder with each other and with those of the other nodes. */
+export class KeyChangeLinks {
+  readonly events: EventBroadcast;
+  readonly receiver: ChangeReceiver;
+  readonly #sender: ChangeSender;
+  readonly #deps: Dependencies;
+  /** A node's poll of itself waits for the end of the iteration, so that no listener is called from within `renew`. */
+  #ownPoll: KeyChangeMessage | undefined;
+
+  constructor(deps: Dependencies) {
+    const send = (to: Iterable<NodeId>, message: KeyChangeMessage): void => this.#send(to, message);
+    this.#deps = deps;
+    this.events = new EventBroadcast(deps);
+    this.receiver = new ChangeReceiver({ ...deps, send });
+    this.#sender = new ChangeSender({ ...deps, send });
+  }
+
+  #send(to: Iterable<NodeId>, message: KeyChangeMessage): void {
+    const { self, links, env } = this.#deps;
+    let bytes: Uint8Array | undefined;
+    for (const node of to) {
+      if (node !== self) {
+        bytes ??= encodeKeyChangeMessage(message);
+        links.send(node, bytes, QUEUED_BYTES_MAX);
+      } else if (message.tag === MessageTag.feedPoll) this.#ownPoll = message;
+      else this.receive(self, message);
+    }
+    if (message.tag === MessageTag.feedPoll) env.requestIteration();
+  }
+
+  receive(from: NodeId, message: KeyChangeMessage): void {
+    if (message.tag === MessageTag.feedPoll) this.#sender.onPoll(from, message.polledMs);
+    else if (message.tag === MessageTag.feedStatus) this.receiver.onStatus(from, message.status);
+    else if (message.tag === MessageTag.changes) this.receiver.onBatch(from, message.batch);
+    else this.events.receive(message.events);
+  }
+
+  /** Call this before connections send their replies, so that a client learns of its own write's effects with them. */
+  endIteration(): void {
+    const poll = this.#ownPoll;
+    this.#ownPoll = undefined;
+    if (poll !== undefined) this.receive(this.#deps.self, poll);
+    this.#sender.endIteration();
+    this.events.endIteration();
+  }
+
+  tick(nowMs: number): void {
+    this.#sender.tick(nowMs);
+    this.receiver.tick();
+  }
+}

@@ -1,0 +1,108 @@
+import { latin1Bytes } from "../../base/index.ts";
+import { array, bulk, type CommandSpec, integer, NIL, type Reply } from "../../execution/commands/index.ts";
+import { NO_CHAIN } from "../../execution/state-machine/index.ts";
+import { PushedMessage, type Receiver, type Subscriber, type SubscriberOutputLimits } from "../pubsub/index.ts";
+
+const CHANNEL = latin1Bytes("__redis__:invalidate");
+
+/** The connection of a client that tracks keys, or that receives the invalidations of one. */
+export interface TrackingClient extends Receiver {
+  tracker: Tracker | undefined;
+  readonly subscriber: Subscriber | undefined;
+  readonly closed: boolean;
+  /** Sends a RESP3 push at once. It follows the replies that have been written, and overtakes all others. */
+  pushAhead(message: PushedMessage): void;
+}
+
+export interface TrackingOptions {
+  readonly mode: "default" | "optin" | "optout" | "bcast";
+  readonly isNoLoop: boolean;
+  readonly redirect: TrackingClient | undefined;
+}
+
+/** A command in flight whose reply the client may cache. */
+export interface TrackedRead {
+  /** Call this once, directly after the reply has been written. */
+  replied(reply: Reply): void;
+}
+
+/** What `Tracking` must know of a command. */
+export interface ReadCommand {
+  readonly spec: CommandSpec;
+  readonly args: readonly Uint8Array[];
+  /** The reply may come from a client's session, and may then be older than the request. */
+  readonly origin?: unknown;
+}
+
+/** One connection's tracking, from CLIENT TRACKING ON until OFF. */
+export class Tracker {
+  readonly client: TrackingClient;
+  options: TrackingOptions;
+  /** The tracked keys by `mapKeyOf`, or in BCAST mode none. */
+  readonly keys: Set<string> = new Set();
+  readonly prefixes: Set<string> = new Set();
+  /** The number of its `TrackedRead`s that have no reply yet. */
+  openReads = 0;
+  /** CLIENT CACHING has been sent for the next command. */
+  hasCachingForNext = false;
+  isRedirectBroken = false;
+  #hasCaching = false;
+  #chain: number = NO_CHAIN;
+  /** Writes of the previous chain may still be in flight. */
+  #previousChain: number = NO_CHAIN;
+  readonly #unread: SubscriberOutputLimits;
+
+  constructor(client: TrackingClient, options: TrackingOptions, unread: SubscriberOutputLimits) {
+    this.client = client;
+    this.options = options;
+    this.#unread = unread;
+  }
+
+  /** Call this for each command outside a transaction, so that CLIENT CACHING before MULTI lasts until EXEC. */
+  beginCommand(spec: CommandSpec | undefined): void {
+    if (spec?.name === "client") return;
+    this.#hasCaching = this.hasCachingForNext;
+    this.hasCachingForNext = false;
+  }
+
+  /** Whether the client may cache the reply of its present command. */
+  get tracksCommand(): boolean {
+    const { mode } = this.options;
+    return mode === "optin" ? this.#hasCaching : mode !== "optout" || !this.#hasCaching;
+  }
+
+  /** The client has sent a write with this chain id, by which NOLOOP recognizes its changes. */
+  wrote(chain: number): void {
+    if (chain === this.#chain || chain === NO_CHAIN) return;
+    this.#previousChain = this.#chain;
+    this.#chain = chain;
+  }
+
+  /** Whether the client is not told of this writer's changes. */
+  ignores(writer: number): boolean {
+    return this.options.isNoLoop && writer !== NO_CHAIN && (writer === this.#chain || writer === this.#previousChain);
+  }
+
+  /** Without `keys`, the client must drop its whole cache. */
+  invalidate(keys?: readonly string[]): void {
+    const { client } = this;
+    const { redirect = client } = this.options;
+    if (redirect.closed) {
+      this.isRedirectBroken = true;
+      return this.#send(client, new PushedMessage("tracking-redir-broken", integer(redirect.id)));
+    }
+    const names = keys === undefined ? NIL : array(keys.map((key) => bulk(latin1Bytes(key))));
+    if (redirect.resp === 3) return this.#send(redirect, new PushedMessage("invalidate", names));
+    // A RESP2 client can tell a message from a reply only while it is subscribed.
+    const { subscriber } = redirect;
+    if (this.options.redirect === undefined || subscriber === undefined || subscriber.total === 0) return;
+    redirect.push(new PushedMessage("message", CHANNEL, names));
+    this.#unread.pushed(redirect);
+  }
+
+  #send(client: TrackingClient, message: PushedMessage): void {
+    if (client.resp !== 3 || client.closed) return;
+    client.pushAhead(message);
+    this.#unread.pushed(client);
+  }
+}

@@ -1,0 +1,186 @@
+import { latin1, mark } from "../../base/index.ts";
+import { type Reply, slotOfKey } from "../../execution/commands/index.ts";
+import { type ChangeListener, FEED_SILENCE_MS, type NodeApi } from "../../node/index.ts";
+import type { SubscriberOutputLimits } from "../pubsub/index.ts";
+import { KeyTable } from "./key-table.ts";
+import { PrefixTable } from "./prefix-table.ts";
+import { mayReadKeys, readKeysOf } from "./read-keys.ts";
+import { RecentChanges } from "./recent-changes.ts";
+import { type ReadCommand, type TrackedRead, Tracker, type TrackingClient, type TrackingOptions } from "./tracker.ts";
+
+/** The memory of the tracked keys of a node, if the memory budget allows as much. */
+export const TRACKED_BYTES_MAX: number = 256 * 1024 * 1024;
+/** CLIENT TRACKING ON waits this long for all leaders. Without one, its keys are invalidated as soon as they are read. */
+const START_MS_MAX = 1_000;
+
+export interface TrackingCounts {
+  readonly clients: number;
+  readonly keys: number;
+  readonly items: number;
+  readonly prefixes: number;
+}
+
+export interface TrackingDependencies {
+  readonly node: Pick<NodeApi, "keyChanges" | "onTick" | "nowMs">;
+  readonly unread: SubscriberOutputLimits;
+  /** 0 means that only the memory is limited. */
+  readonly settings: { readonly trackedKeysMax: number };
+  /** The share of the memory budget for output. The table of keys may take as much again. */
+  readonly outputBytes: number;
+}
+
+/** The tracking clients of a node. It turns the changes of the cluster's keys into their invalidations. */
+export class Tracking implements ChangeListener {
+  readonly prefixes: PrefixTable = new PrefixTable();
+  readonly #deps: TrackingDependencies;
+  readonly #trackers: Set<Tracker> = new Set();
+  readonly #keys: KeyTable = new KeyTable();
+  readonly #recent: RecentChanges = new RecentChanges();
+  /** The calls of `whenReady` that wait, with their deadlines. */
+  readonly #starting: Map<() => void, number> = new Map();
+  #openReads = 0;
+  #lostMs = 0;
+
+  constructor(deps: TrackingDependencies) {
+    this.#deps = deps;
+    deps.node.keyChanges.listen(this);
+    deps.node.onTick((nowMs) => this.#onTick(nowMs));
+  }
+
+  get counts(): TrackingCounts {
+    return {
+      clients: this.#trackers.size,
+      keys: this.#keys.size,
+      items: this.#keys.items,
+      prefixes: this.prefixes.size,
+    };
+  }
+
+  /** Calls `start` when all leaders report their changes to this node, so that a new client's cache is not flushed at once. */
+  whenReady(start: () => void): void {
+    const { keyChanges, nowMs } = this.#deps.node;
+    keyChanges.renew();
+    if (keyChanges.coversAll) start();
+    else this.#starting.set(start, nowMs + START_MS_MAX);
+  }
+
+  /** Turns tracking on, or changes its options and adds prefixes. */
+  enable(client: TrackingClient, options: TrackingOptions, prefixes: readonly string[]): void {
+    const tracker = client.tracker ?? new Tracker(client, options, this.#deps.unread);
+    client.tracker = tracker;
+    tracker.options = options;
+    tracker.isRedirectBroken = false;
+    this.#trackers.add(tracker);
+    for (const prefix of prefixes) this.prefixes.add(tracker, prefix);
+  }
+
+  /** For CLIENT TRACKING OFF, RESET and a disconnect. */
+  disable(client: TrackingClient): void {
+    const { tracker } = client;
+    if (tracker === undefined) return;
+    client.tracker = undefined;
+    this.#trackers.delete(tracker);
+    this.#keys.forget(tracker);
+    this.prefixes.forget(tracker);
+    this.#endReads(tracker, tracker.openReads);
+    this.#deps.unread.forget(client);
+  }
+
+  /** Call this before a command is sent. Returns undefined if its reply is not tracked. */
+  beginRead(tracker: Tracker, command: ReadCommand): TrackedRead | undefined {
+    if (!tracker.tracksCommand || !mayReadKeys(command.spec)) return undefined;
+    const since = command.origin === undefined ? this.#recent.now : Number.NEGATIVE_INFINITY;
+    tracker.openReads += 1;
+    this.#openReads += 1;
+    return {
+      replied: (reply) => {
+        if (this.#trackers.has(tracker)) this.#track(tracker, command, reply, since);
+        // The client may just have been disconnected for its unread output.
+        if (this.#trackers.has(tracker)) this.#endReads(tracker, 1);
+      },
+    };
+  }
+
+  #endReads(tracker: Tracker, count: number): void {
+    tracker.openReads -= count;
+    this.#openReads -= count;
+    if (this.#openReads === 0) this.#recent.addAll();
+  }
+
+  #track(tracker: Tracker, command: ReadCommand, reply: Reply, since: number): void {
+    if (reply.type === "error" && reply.kind !== "WRONGTYPE") return;
+    if (reply.type === "nilArray" && command.spec.commandsIn !== undefined) return;
+    const read = readKeysOf(command, reply);
+    if (read === undefined) return tracker.invalidate();
+    const isBroadcast = tracker.options.mode === "bcast";
+    const outdated = new Set(read.uncacheable.map(latin1));
+    for (const bytes of read.keys) {
+      const key = latin1(bytes);
+      if (isBroadcast && !this.prefixes.matches(tracker, key)) continue;
+      if (this.mayBeOutdated(bytes, key, since)) outdated.add(key);
+      else if (!isBroadcast) this.#keys.add(tracker, key);
+    }
+    if (outdated.size > 0) {
+      mark("tracking: invalidation follows the reply");
+      tracker.invalidate([...outdated]);
+    }
+    this.#trim();
+  }
+
+  /** `key` is `bytes` as Latin-1 text. */
+  mayBeOutdated(bytes: Uint8Array, key: string, since: number): boolean {
+    const { keyChanges } = this.#deps.node;
+    return this.#recent.hasChanged(key, since) || !(keyChanges.coversAll || keyChanges.covers(slotOfKey(bytes)));
+  }
+
+  #trim(): void {
+    const { settings, outputBytes } = this.#deps;
+    this.#keys.trim(settings.trackedKeysMax || Number.POSITIVE_INFINITY, Math.min(TRACKED_BYTES_MAX, outputBytes));
+  }
+
+  changed(keys: Parameters<ChangeListener["changed"]>[0]): void {
+    for (const [key, writer] of keys) {
+      if (this.#openReads > 0) this.#recent.add(key);
+      this.#keys.invalidate(key, writer);
+    }
+    this.prefixes.invalidate(keys);
+  }
+
+  allChanged(): void {
+    this.#flush(() => true);
+  }
+
+  lost(): void {
+    const { keyChanges, nowMs } = this.#deps.node;
+    this.#lostMs = nowMs;
+    this.#flush(({ keys, prefixes }) => keys.size + prefixes.size > 0);
+    if (keyChanges.coversAll) this.#start(Number.POSITIVE_INFINITY);
+  }
+
+  #flush(isAffected: (tracker: Tracker) => boolean): void {
+    this.#recent.addAll();
+    for (const tracker of this.#trackers) {
+      if (!isAffected(tracker)) continue;
+      this.#keys.forget(tracker);
+      tracker.invalidate();
+    }
+  }
+
+  #start(untilMs: number): void {
+    for (const [start, deadlineMs] of this.#starting) {
+      if (deadlineMs <= untilMs && this.#starting.delete(start)) start();
+    }
+  }
+
+  #onTick(nowMs: number): undefined {
+    if (this.#trackers.size + this.#starting.size === 0) return;
+    const { keyChanges } = this.#deps.node;
+    keyChanges.renew();
+    this.#start(nowMs);
+    this.#trim();
+    if (keyChanges.coversAll || nowMs - this.#lostMs < FEED_SILENCE_MS) return;
+    // A client in BCAST mode may read through other connections, which this node does not see.
+    this.#lostMs = nowMs;
+    for (const tracker of this.#trackers) if (tracker.prefixes.size > 0) tracker.invalidate();
+  }
+}
