@@ -68,9 +68,9 @@ test("Node: locks, rate limits, caches, sessions, messages and queues", TIMEOUT,
   if (installed.code !== 0 && NO_REGISTRY.test(installed.output)) skip("not run: npm reaches no registry here");
   expect(installed, installed.output).toMatchObject({ code: 0 });
   const { host, port } = await place(1);
-  expectAllOk(await run(execPath, ["libraries.mjs", host, port], { cwd }), 22);
+  expectAllOk(await run(execPath, ["libraries.mjs", host, port], { cwd }), 23);
   const several = await place(SHARDS);
-  expectAllOk(await run(execPath, ["libraries.mjs", several.host, several.port], { cwd }), 22);
+  expectAllOk(await run(execPath, ["libraries.mjs", several.host, several.port], { cwd }), 23);
   await empty(several);
   expectAllOk(await run(execPath, ["cluster.mjs", several.host, several.clusterPort], { cwd }), 15);
 });
@@ -105,7 +105,7 @@ async function runPython(
 }
 
 test("Python: locks, rate limits, caches and sessions; with clients for Redis Cluster", TIMEOUT, ({ skip }) =>
-  runPython("requirements.txt", { name: "libraries.py", jobs: 8 }, 6, skip),
+  runPython("requirements.txt", { name: "libraries.py", jobs: 9 }, 6, skip),
 );
 
 test("Python: queues of work", TIMEOUT, ({ skip }) => runPython("queues.txt", { name: "queues.py", jobs: 6 }, 0, skip));
@@ -114,7 +114,7 @@ test("Python: arq, channels_redis and redis-om", TIMEOUT, ({ skip }) =>
   runPython("more.txt", { name: "more.py", jobs: 4 }, 0, skip),
 );
 
-test("Go: redsync, redis_rate and asynq", TIMEOUT, async ({ skip }) => {
+test("Go: redsync, redis_rate, asynq and rueidis", TIMEOUT, async ({ skip }) => {
   const why = await goMissing();
   if (why !== undefined) skip(`not run: there is no ${why}`);
   const program = join(directory(), "libraries");
@@ -122,11 +122,11 @@ test("Go: redsync, redis_rate and asynq", TIMEOUT, async ({ skip }) => {
   if (built.code !== 0 && NO_MODULES.test(built.output)) skip("not run: the modules cannot be fetched here");
   expect(built, built.output).toMatchObject({ code: 0 });
   const { host, port } = await place(1);
-  expectAllOk(await run(program, [`${host}:${port}`]), 3);
+  expectAllOk(await run(program, [`${host}:${port}`]), 4);
   const several = await place(SHARDS);
-  expectAllOk(await run(program, [`${several.host}:${several.port}`]), 3);
+  expectAllOk(await run(program, [`${several.host}:${several.port}`]), 4);
   await empty(several);
-  expectAllOk(await run(program, [`${several.host}:${several.clusterPort}`, "cluster"]), 3);
+  expectAllOk(await run(program, [`${several.host}:${several.clusterPort}`, "cluster"]), 4);
 });
 
 /** Runs a program, whose last arguments are the host and the RESP port, with one shard and with several. */
@@ -148,7 +148,7 @@ test("PHP: Laravel's queue, cache and limiter", TIMEOUT, async ({ skip }) => {
   await expectOkOnBoth("php", [here("laravel.php")], 3);
 });
 
-test("Java: Jedis and Spring Session", TIMEOUT, async ({ skip }) => {
+test("Java: Jedis, Lettuce and Spring Session", TIMEOUT, async ({ skip }) => {
   if ((await run("mvn", ["--version"])).code !== 0) skip("not run: there is no Maven");
   const jars = directory();
   const goal = "org.apache.maven.plugins:maven-dependency-plugin:3.8.1:copy-dependencies";
@@ -156,6 +156,7 @@ test("Java: Jedis and Spring Session", TIMEOUT, async ({ skip }) => {
   if (copied.code !== 0 && NO_MAVEN_CENTRAL.test(copied.output)) skip("not run: Maven Central is unreachable here");
   expect(copied, copied.output).toMatchObject({ code: 0 });
   await expectOkOnBoth("java", ["-cp", join(jars, "*"), here("java/Libraries.java")], 2);
+  await expectOkOnBoth("java", ["-cp", join(jars, "*"), here("java/Notifications.java")], 2);
 });
 
 test("Java: Redisson", TIMEOUT, async ({ skip }) => {

@@ -1,6 +1,7 @@
 // node libraries.mjs HOST PORT [NAME...] runs the main documented use of each library, configured as for any Redis.
 import assert from "node:assert/strict";
 import { once } from "node:events";
+import { setTimeout } from "node:timers/promises";
 import KeyvRedis from "@keyv/redis";
 import { createAdapter, createShardedAdapter } from "@socket.io/redis-adapter";
 import { createAdapter as createStreamsAdapter } from "@socket.io/redis-streams-adapter";
@@ -9,7 +10,7 @@ import { RedisStore as SessionStore } from "connect-redis";
 import { Redis } from "ioredis";
 import Keyv from "keyv";
 import { RedisStore } from "rate-limit-redis";
-import { createClient } from "redis";
+import { BasicClientSideCache, createClient } from "redis";
 import createLock from "redis-lock";
 import { Repository, Schema } from "redis-om";
 import { createClient as createClient4 } from "redis4";
@@ -42,6 +43,21 @@ const nodeRedis = () => createClient({ socket: place }).connect();
 const JOBS = {
   "redlock 4": () => useRedlock4(ioredis),
   "redlock 5": () => useRedlock5(ioredis, ["resource:a", "resource:b"]),
+  async "node-redis cache"() {
+    const cache = new BasicClientSideCache({ ttl: 0, maxEntries: 0 });
+    const cached = await createClient({ socket: place, RESP: 3, clientSideCache: cache }).connect();
+    const writer = await nodeRedis();
+    for (const key of Array.from({ length: 10 }, (_, at) => `cached:${at}`)) {
+      for (const value of ["old", "new"]) {
+        await writer.set(key, value);
+        for (const deadlineMs = Date.now() + 10_000; ; await setTimeout(5)) {
+          const { hitCount } = cache.stats();
+          if ((await cached.get(key)) === value && cache.stats().hitCount > hitCount) break;
+          assert.ok(Date.now() < deadlineMs, `the cache does not have ${value} for ${key}`);
+        }
+      }
+    }
+  },
   async "redis-lock"() {
     const client = createClient4({ socket: place });
     await client.connect();

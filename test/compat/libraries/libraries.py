@@ -3,10 +3,12 @@
 import asyncio
 import sys
 import threading
+import time
 
 import django
 import redis
 from django.conf import settings
+from redis.cache import CacheConfig
 from uses import count_under, run_jobs, use_limits, use_lock, use_and_clear
 
 HOST, PORT = sys.argv[1], int(sys.argv[2])
@@ -15,6 +17,24 @@ URL = f"redis://{HOST}:{PORT}"
 
 def redis_py_lock():
     use_lock(redis.Redis(HOST, PORT))
+
+
+def redis_py_cache():
+    cached = redis.Redis(HOST, PORT, protocol=3, cache_config=CacheConfig())
+    writer = redis.Redis(HOST, PORT)
+
+    def lookups():
+        return writer.info("commandstats").get("cmdstat_get", {}).get("calls", 0)
+
+    for key in (f"cached:{n}" for n in range(10)):
+        for value in (b"old", b"new"):
+            writer.set(key, value)
+            deadline = time.monotonic() + 10
+            while True:
+                before = lookups()
+                if cached.get(key) == value and lookups() == before:
+                    break
+                assert time.monotonic() < deadline, f"the cache does not have {value} for {key}"
 
 
 def limits_windows():
@@ -110,6 +130,7 @@ settings.configure(
 django.setup()
 JOBS = (
     redis_py_lock,
+    redis_py_cache,
     limits_windows,
     django_cache,
     django_redis,

@@ -73,7 +73,7 @@ func main() {
 	for _, job := range []struct {
 		name string
 		run  func(redis.UniversalClient) error
-	}{{"redsync", lock}, {"redis_rate", limit}, {"asynq", queue}} {
+	}{{"redsync", lock}, {"redis_rate", limit}, {"asynq", queue}, {"rueidis", cache}} {
 		if err := job.run(client); err != nil {
 			failed++
 			fmt.Printf("FAILED: %s: %v\n", job.name, err)

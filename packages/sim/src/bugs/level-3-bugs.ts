@@ -3,6 +3,7 @@ import type { CommandContext } from "sherd/core/execution/commands";
 import { replaceMethods, type Sabotage } from "../node/index.ts";
 import type { Bug } from "./bug.ts";
 import { functionBugs } from "./function-bugs.ts";
+import { notificationBugs } from "./notification-bugs.ts";
 import { sortBugs } from "./sort-bugs.ts";
 import { inSpaces } from "./store-bugs.ts";
 
@@ -75,4 +76,5 @@ export const level3Bugs: readonly Bug[] = [
   },
   ...functionBugs,
   ...sortBugs,
+  ...notificationBugs,
 ];

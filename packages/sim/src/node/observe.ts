@@ -48,7 +48,9 @@ export function observeCommands(commandOf: CommandOf, watcher: NodeWatcher, comp
 }
 
 /** A JSON replacer for byte arrays and bigints. */
-function asText(_name: string, value: unknown): unknown {
+function asText(name: string, value: unknown): unknown {
+  // A script's calls travel with its reply only on the node that was asked for them.
+  if (name === "scriptCalls") return undefined;
   if (value instanceof Uint8Array) return latin1(value);
   return typeof value === "bigint" ? String(value) : value;
 }
@@ -145,7 +147,12 @@ function checkVersion(slot: Slot, key: string, row: Row, version: number): void 
   throw new Violation("every change of a row changes its version", `slot ${slot}, key ${key}: ${versions}`);
 }
 
-function watchContext(context: CommandContext, rows: string[], changes: RowChange[]): CommandContext {
+interface RowNotes {
+  readonly notePut: (slot: Slot, key: string, row: Row) => void;
+  readonly noteDelete: (slot: Slot, key: string, deleted: boolean) => void;
+}
+
+function rowNotes(context: CommandContext, rows: string[], changes: RowChange[]): RowNotes {
   const notePut = (slot: Slot, key: string, row: Row): void => {
     checkVersion(slot, key, row, context.version);
     const stored = storedRow(row, row.version);
@@ -156,6 +163,11 @@ function watchContext(context: CommandContext, rows: string[], changes: RowChang
     rows.push(`delete ${slot} ${key} ${deleted}`);
     changes.push({ slot, key, row: undefined });
   };
+  return { notePut, noteDelete };
+}
+
+function watchContext(context: CommandContext, rows: string[], changes: RowChange[]): CommandContext {
+  const { notePut, noteDelete } = rowNotes(context, rows, changes);
   /** The row that was read last, which is the one that `editRow` changes. */
   let found: Row | null | undefined;
   const editRow = (slot: Slot, keyBytes: Uint8Array, edit: RowEdit): void => {
@@ -171,6 +183,10 @@ function watchContext(context: CommandContext, rows: string[], changes: RowChang
     nowMs: context.nowMs,
     version: context.version,
     level: context.level,
+    get events() {
+      return context.events;
+    },
+    presenceOf: (slot, key) => context.presenceOf?.(slot, key),
     get(slot, key) {
       found = context.get(slot, key);
       return found;

@@ -1,6 +1,7 @@
 import type { SimHost } from "../node/index.ts";
 import type { Random, World } from "../world/index.ts";
 import { AtomicReadClient } from "./atomic-read-client.ts";
+import { type CounterClient, counterClients } from "./caching/index.ts";
 import { Client } from "./client.ts";
 import { drawCommandNames, vocabularyOf } from "./command-generator.ts";
 import { Fuzzer } from "./fuzzer.ts";
@@ -16,6 +17,7 @@ import { StreamClient } from "./stream-client.ts";
 export interface Load {
   readonly clients: number;
   readonly repeaters: number;
+  readonly calm: boolean;
   /** Whether a client may send FLUSHALL, which the workloads over several shards and on moving keys do not expect. */
   readonly mayFlush: boolean;
   readonly hotKeys: number;
@@ -32,6 +34,7 @@ type SimClient =
   | SessionIntruder
   | SilentChangeWatcher
   | Client
+  | CounterClient
   | Fuzzer
   | RetryingClient
   | StaleReader
@@ -53,7 +56,7 @@ const hasAtomicReads = (random: Random, commandNames: Load["commandNames"]): boo
   commandNames === undefined ? random.chance(0.3) : commandNames.includes("get");
 
 /** These commands cannot be sent with random arguments. A run that lists one gets a dedicated client for it. */
-export const OWN_CLIENTS: readonly string[] = ["multi", "sherd.once", "watch"];
+export const OWN_CLIENTS: readonly string[] = ["client", "multi", "sherd.once", "watch"];
 
 /** Creates the clients of one run, with behaviour that is drawn from the seed. */
 export function makeClients(world: World, hosts: readonly SimHost[], recorder: Recorder, load: Load): SimClient[] {
@@ -63,7 +66,8 @@ export function makeClients(world: World, hosts: readonly SimHost[], recorder: R
   ) as Record<Workload, number>;
   weights.registers = Math.max(weights.registers, 0.3);
   const surveys = random.chance(0.6);
-  const flushes = surveys && random.chance(0.4) && load.mayFlush;
+  const hasCaches = load.commandNames?.includes("client") ?? random.stream("caches").chance(0.3);
+  const flushes = surveys && random.chance(0.4) && load.mayFlush && !hasCaches;
   // The checker of counters and appends assumes that their values are never reset.
   if (flushes) weights.counters = weights.lists = 0;
   const crowded = random.chance(0.3);
@@ -118,5 +122,5 @@ export function makeClients(world: World, hosts: readonly SimHost[], recorder: R
   for (let at = 1; at <= load.repeaters; at += 1) {
     clients.push(new RetryingClient(`r${at}`, world, hosts, recorder, drawMixture(), at === 1));
   }
-  return clients;
+  return hasCaches ? [...clients, ...counterClients(world, hosts, recorder, load.calm)] : clients;
 }

@@ -1,4 +1,4 @@
-import { RespError, RespReplyParser, type RespValue } from "@sherd/client/protocol";
+import { RespError, RespMap, RespPush, RespReplyParser, type RespValue } from "@sherd/client/protocol";
 import { NEEDS_COORDINATOR, type Reply } from "sherd/core/execution/commands";
 import type { ClientSocket, Connection } from "sherd/core/service/connection";
 import type { SimHost, SimProcess } from "../node/index.ts";
@@ -119,6 +119,8 @@ function replyOf(value: RespValue): Reply {
   if (typeof value === "number" || typeof value === "bigint") return { type: "integer", value };
   if (value instanceof Uint8Array) return { type: "bulk", bytes: value };
   if (Array.isArray(value)) return { type: "array", items: value.map(replyOf) };
+  if (value instanceof RespPush) return { type: "push", items: value.items.map(replyOf) };
+  if (value instanceof RespMap) return { type: "array", items: value.entries.flat().map(replyOf) };
   if (value instanceof RespError) {
     if (value.message.includes(NEEDS_COORDINATOR.kind))
       throw new Violation("no client sees an internal error", value.message);

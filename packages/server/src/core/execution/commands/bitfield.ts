@@ -126,6 +126,15 @@ function execute(bytes: Uint8Array, operation: Operation): Reply {
   return { type: "integer", value: exact(kind === "set" ? before : after) };
 }
 
+/** Like `execute`, and calls `onChange` if the operation has changed its field. */
+function executeNoting(bytes: Uint8Array, operation: Operation, onChange: (() => void) | undefined): Reply {
+  if (onChange === undefined || operation.kind === "get") return execute(bytes, operation);
+  const before = readField(bytes, operation.offset, operation.type);
+  const reply = execute(bytes, operation);
+  if (readField(bytes, operation.offset, operation.type) !== before) onChange();
+  return reply;
+}
+
 /** The fast path of `execute`, which uses plain numbers instead of bigints. */
 function executeNarrow(bytes: Uint8Array, { kind, type, offset, overflow }: Operation, value: number): Reply {
   const before = readNarrow(bytes, offset, type);
@@ -137,31 +146,21 @@ function executeNarrow(bytes: Uint8Array, { kind, type, offset, overflow }: Oper
 }
 
 /** Executes each operation on a copy of the bytes of its field. Returns undefined if pages are not in memory. */
-function executeInPages(string: PagedString, operations: readonly Operation[]): Reply[] | undefined {
+function executeInPages(
+  string: PagedString,
+  operations: readonly Operation[],
+  onChange: (() => void) | undefined,
+): Reply[] | undefined {
   const items: Reply[] = [];
   for (const operation of operations) {
     const from = operation.offset >>> 3;
     const bytes = string.read(from, endOf(operation));
     // The remaining operations still run, so that all missing pages are fetched together.
     if (bytes === undefined) continue;
-    const item = execute(bytes, { ...operation, offset: operation.offset & 7 });
+    const item = executeNoting(bytes, { ...operation, offset: operation.offset & 7 }, onChange);
     if (operation.kind === "get" || string.write(from, bytes)) items.push(item);
   }
   return items.length === operations.length ? items : undefined;
-}
-
-/** SET has changed its field unless it returns the value that it was given, and INCRBY unless it adds 0. */
-function noteChange(
-  { events }: CommandContext,
-  key: Uint8Array,
-  operations: readonly Operation[],
-  items: readonly Reply[],
-): void {
-  const changes = ({ kind, value }: Operation, at: number): boolean => {
-    const item = items[at] as Reply;
-    return kind !== "get" && item.type === "integer" && BigInt(value) !== BigInt(kind === "set" ? item.value : 0);
-  };
-  if (events !== undefined && operations.some(changes)) events.note("setbit", key);
 }
 
 function run(context: CommandContext, slot: Slot, args: readonly Uint8Array[]): Reply | typeof NOT_RESIDENT {
@@ -172,20 +171,20 @@ function run(context: CommandContext, slot: Slot, args: readonly Uint8Array[]): 
   const operations = operationsOf(args);
   if (!Array.isArray(operations)) return operations as Reply;
   const written = bytesWritten(operations);
+  const { events } = context;
+  const onChange = events && ((): void => events.note("setbit", key));
   if (written === 0 ? row?.kind === RowKind.pagedString : changesPages(context, row, written)) {
     const string = openToChange(context, slot, key, row);
-    if (written > string.length) context.events?.note("setbit", key);
-    const items = executeInPages(string, operations);
-    if (items !== undefined) noteChange(context, key, operations, items);
+    if (written > string.length) onChange?.();
+    const items = executeInPages(string, operations, onChange);
     if (items === undefined || (written > 0 && !saveChanges(context, slot, key, row, string))) return NOT_RESIDENT;
     return { type: "array", items };
   }
   const before = row === null ? EMPTY_BYTES : row.payload;
   if (written === 0) return { type: "array", items: operations.map((one) => execute(before, one)) };
   const payload = toChange(context, row, Math.max(before.length, written));
-  if (written > before.length) context.events?.note("setbit", key);
-  const items = operations.map((one) => execute(payload, one));
-  noteChange(context, key, operations, items);
+  if (written > before.length) onChange?.();
+  const items = operations.map((one) => executeNoting(payload, one, onChange));
   putChanged(context, slot, key, row, payload);
   return { type: "array", items };
 }

@@ -1,8 +1,8 @@
 import { type ByteReader, type ByteWriter, latin1, latin1Bytes, ShortInput, type Slot } from "../../../base/index.ts";
 import type { UnlinkedPage } from "../../../storage/btree/index.ts";
 import { newRow, type RowKind } from "../../../storage/store/index.ts";
-import { type LibraryUpdate, readLibraryUpdate, writeLibraryUpdate } from "../../scripting/index.ts";
 import { type KeyEvent, type Reply, type RowChange, replyBytes } from "../../commands/index.ts";
+import { type LibraryUpdate, readLibraryUpdate, writeLibraryUpdate } from "../../scripting/index.ts";
 import type { CommandOrigin } from "../entry.ts";
 import { readKeyEvents, writeKeyEvents } from "../key-event-format.ts";
 import {

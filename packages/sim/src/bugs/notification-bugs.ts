@@ -1,0 +1,63 @@
+import { KeyReports } from "sherd/core/execution/state-machine";
+import { ChangeReceiver } from "sherd/core/node";
+import { Tracking } from "sherd/core/service/tracking";
+import { replaceMethods } from "../node/index.ts";
+import type { Bug } from "./bug.ts";
+import { patched } from "./cross-shard-bugs.ts";
+
+const CACHES = { commandNames: ["client", "set"], startsNew: true } as const;
+
+/** Bugs in keyspace notifications and client-side caching. */
+export const notificationBugs: readonly Bug[] = [
+  {
+    name: "invalidation-overtakes-reply",
+    what: "an invalidation that comes before the reply with the old value is not repeated after it",
+    make: () => patched(Tracking, () => ({ mayBeOutdated: () => false })),
+    ...CACHES,
+    profile: "calm",
+    foundBySeed: 1n,
+  },
+  {
+    name: "batch-not-invalidated",
+    what: "keys that the coordinator changes are not invalidated",
+    make: () => patched(KeyReports, () => ({ prepared() {} })),
+    ...CACHES,
+    profile: "calm",
+    foundBySeed: 1n,
+  },
+  {
+    name: "lost-changes-unnoticed",
+    what: "a node does not tell its tracking clients when it may have missed changes",
+    make: () =>
+      patched(ChangeReceiver, ({ listen }) => ({
+        listen(listener) {
+          listen.call(this, replaceMethods(listener, { lost() {} }));
+        },
+      })),
+    ...CACHES,
+    profile: "network",
+    foundBySeed: 1n,
+  },
+  {
+    name: "every-replica-notifies",
+    what: "every replica sends the keyspace events of a write",
+    make: () =>
+      patched(KeyReports, ({ beginWrite }) => ({
+        beginWrite(context, writer) {
+          this.isProposer = true;
+          beginWrite.call(this, context, writer);
+        },
+      })),
+    ...CACHES,
+    profile: "calm",
+    foundBySeed: 1n,
+  },
+  {
+    name: "batch-not-notified",
+    what: "keys that the coordinator changes get no keyspace events",
+    make: () => patched(KeyReports, () => ({ committed() {} })),
+    ...CACHES,
+    profile: "calm",
+    foundBySeed: 1n,
+  },
+];

@@ -1,0 +1,120 @@
+import type { Reply } from "sherd/core/execution/commands";
+import { FEED_SILENCE_MS } from "sherd/core/node";
+import { Violation } from "../../world/index.ts";
+import { type Command, type Counters, DATABASE, PREFIX } from "./counters.ts";
+import { PushClient, textOf } from "./push-client.ts";
+
+const THINK_MS = [10, 120] as const;
+const CHECK_MS = 100;
+/** A node notices silence on its next tick, by a clock that may be 30 % slow. */
+const STALE_MS_MAX = (FEED_SILENCE_MS + 500) / 0.7;
+const READ = "return redis.call('get', ARGV[1])";
+
+type Mode = "default" | "optin" | "bcast";
+const TRACKING: Readonly<Record<Mode, readonly string[]>> = {
+  default: [],
+  optin: ["optin"],
+  bcast: ["bcast", "prefix", PREFIX],
+};
+
+interface Cached {
+  readonly value: number;
+  /** How long a higher value has been known, not counting the times at which the node could not know. */
+  staleMs: number;
+}
+
+/** Caches every counter that it reads until it is told to drop it, and checks that it is told in time. */
+export class CachingClient extends PushClient {
+  readonly #mode: Mode;
+  readonly #cache: Map<string, Cached> = new Map();
+
+  constructor(mode: Mode, counters: Counters) {
+    super(`cache-${mode}`, counters);
+    this.#mode = mode;
+    this.#check();
+  }
+
+  protected setUp(): readonly Command[] {
+    return [
+      ["select", DATABASE],
+      [this.random.chance(0.5) ? "readonly" : "readwrite"],
+      ["config", "set", "tracking-table-max-keys", this.random.pick(["8", "1000000", "1000000"])],
+      ["client", "tracking", "on", ...TRACKING[this.#mode]],
+    ];
+  }
+
+  protected onReady(): void {
+    const { connection } = this;
+    this.counters.world.after(this.random.between(...THINK_MS), () => {
+      if (this.connection === connection && !this.isStopped) this.#read();
+    });
+  }
+
+  protected onClosed(): void {
+    this.#cache.clear();
+  }
+
+  protected onPush([, keys]: readonly Reply[]): void {
+    this.counters.world.coverage.count(
+      keys?.type === "array" ? "tracking: keys invalidated" : "tracking: cache flushed",
+    );
+    if (keys?.type !== "array") return this.#cache.clear();
+    for (const key of keys.items) this.#cache.delete(textOf(key));
+  }
+
+  #read(): void {
+    const { counters, random } = this;
+    const keys = [counters.pick(random), counters.pick(random)] as const;
+    const [key, other] = keys;
+    if (this.#cache.has(key)) return this.onReady();
+    const caching: Command[] = this.#mode === "optin" ? [["client", "caching", "yes"]] : [];
+    const send = (commands: readonly Command[], take: (items: readonly Reply[]) => void): void =>
+      this.send(commands, (reply) => {
+        if (reply.type !== "error") take(reply.type === "array" ? reply.items : [reply]);
+        this.onReady();
+      });
+    const store = ([value]: readonly Reply[]): void => this.#store(key, value);
+    const kind = random.below(6);
+    if (kind === 0) send([...caching, ["eval_ro", READ, "0", key]], store);
+    // The reply of the read waits for that of the write.
+    else if (kind === 1) send([counters.increment(other), ...caching, ["get", key]], store);
+    else if (kind === 2) {
+      send([...caching, ["mget", ...keys]], (values) => {
+        for (const [at, one] of keys.entries()) this.#store(one, values[at]);
+      });
+    } else if (kind === 3) {
+      // The value that this transaction reads is outdated when its reply arrives.
+      send([...caching, ["multi"], ["get", key], counters.increment(key), ["exec"]], (items) => {
+        store(items);
+        counters.acknowledge(key, items[1]);
+      });
+    } else send([...caching, ["get", key]], store);
+  }
+
+  #store(key: string, value: Reply | undefined): void {
+    if (value?.type === "bulk" || value?.type === "nil")
+      this.#cache.set(key, { value: Number(textOf(value)), staleMs: 0 });
+  }
+
+  #check(): void {
+    const { world } = this.counters;
+    world.after(CHECK_MS, () => this.#check());
+    const isExcused = this.#cache.size === 0 || this.connection?.process.paused === true || this.#hasDeposedLeader();
+    for (const [key, cached] of this.#cache) {
+      const { acknowledged } = this.counters.of(key);
+      cached.staleMs = isExcused || cached.value >= acknowledged ? 0 : cached.staleMs + CHECK_MS;
+      if (cached.staleMs <= STALE_MS_MAX) continue;
+      throw new Violation(
+        "no client keeps a stale value unnoticed",
+        `${this.name} has ${key} = ${cached.value}, but it is ${acknowledged}`,
+      );
+    }
+  }
+
+  /** A leader that has been replaced and does not know it yet still tells other nodes that nothing changes. */
+  #hasDeposedLeader(): boolean {
+    const running = this.counters.hosts.filter(({ process }) => process?.paused === false);
+    const leaders = running.flatMap(({ node }) => [...(node?.replicas() ?? [])].filter(({ leads }) => leads));
+    return new Set(leaders.map(({ group }) => group)).size < leaders.length;
+  }
+}
