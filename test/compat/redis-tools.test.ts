@@ -13,7 +13,7 @@ describe.skipIf(cli.code !== 0)("redis-cli and redis-benchmark", () => {
   let address: string;
   let forwarding: string;
   beforeAll(async () => {
-    const cluster = await TestCluster.shared();
+    const cluster = await TestCluster.shared({ fixedLeaders: true });
     const [node] = cluster.file.nodes;
     if (node === undefined) throw new Error("three nodes were asked for");
     respPort = String(node.respPort);

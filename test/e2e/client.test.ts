@@ -6,7 +6,7 @@ import { TestCluster } from "../harness/cluster.ts";
 let cluster: TestCluster;
 let client: Client;
 beforeAll(async () => {
-  cluster = await TestCluster.shared();
+  cluster = await TestCluster.shared({ fixedLeaders: true });
   client = await connect({ addresses: cluster.file.nodes.map(({ host, clusterPort }) => `${host}:${clusterPort}`) });
   return async () => {
     await client.close();

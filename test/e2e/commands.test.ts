@@ -26,7 +26,7 @@ test.skipIf(version === undefined)(
   async () => {
     const redis = await RedisOracle.start();
     onTestFinished(() => redis.stop());
-    const cluster = await TestCluster.start({ shards: 1 });
+    const cluster = await TestCluster.start({ shards: 1, fixedLeaders: true });
     for (const [at, { host, respPort }] of cluster.file.nodes.entries()) {
       const node = await Asker.connect({ host, port: respPort });
       onTestFinished(() => node.close());

@@ -18,7 +18,7 @@ let cluster: TestCluster;
 beforeAll(async () => {
   if (!hasValkey) return undefined;
   // Each shard has a leader, a follower, and a node without a replica.
-  cluster = await TestCluster.shared({ shards: 3, replicas: 2 });
+  cluster = await TestCluster.shared({ shards: 3, replicas: 2, fixedLeaders: true });
   return () => cluster.dispose();
 });
 

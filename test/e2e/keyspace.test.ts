@@ -56,7 +56,7 @@ const SAME = [
 
 let cluster: TestCluster;
 beforeAll(async () => {
-  cluster = await TestCluster.shared({ shards: 4 });
+  cluster = await TestCluster.shared({ shards: 4, fixedLeaders: true });
   return () => cluster.dispose();
 });
 
@@ -156,7 +156,7 @@ test("MOVED names the hash slot of the key in every database, also in a transact
 });
 
 test("a scan continues through other nodes when its shard's leader is lost; a flushed cluster stays empty", async () => {
-  const cluster = await TestCluster.start({ shards: 1 });
+  const cluster = await TestCluster.start({ shards: 1, fixedLeaders: true });
   const nodes = await connect("respPort", cluster);
   const keys = Array.from({ length: 500 }, (_, n) => `{tag}${n}`);
   await Promise.all(keys.map((key) => nodes[0]?.value(["SET", key, "v"])));

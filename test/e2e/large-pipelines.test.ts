@@ -9,7 +9,7 @@ import { TestCluster } from "../harness/cluster.ts";
 
 let cluster: TestCluster;
 beforeAll(async () => {
-  cluster = await TestCluster.shared({ shards: 1 });
+  cluster = await TestCluster.shared({ shards: 1, fixedLeaders: true });
   return () => cluster.dispose();
 });
 

@@ -1,8 +1,8 @@
 import { join } from "node:path";
 import type { SecureContextOptions } from "node:tls";
-import { ClusterConnections } from "@sherd/client";
+import { ClusterConnections, RespConnection } from "@sherd/client";
 import { type ClusterSpec, ProcessCluster, type ProcessClusterOptions } from "@sherd/testkit";
-import { onTestFinished } from "vitest";
+import { expect, onTestFinished } from "vitest";
 import { checkClusterFile } from "../../packages/server/src/daemon/index.ts";
 import { askCluster } from "../../packages/server/src/daemon/status.ts";
 import type { ClusterStatus } from "../../packages/server/src/daemon/status-summary.ts";
@@ -17,6 +17,8 @@ export interface TestClusterOptions extends Omit<ProcessClusterOptions, "data" |
    * The TLS options with which this process connects to the nodes. The caller must enable TLS on the nodes in `args`.
    */
   readonly tls?: SecureContextOptions;
+  /** Leaders do not follow the traffic. A test needs this if it relies on which node leads while it sends a load. */
+  readonly fixedLeaders?: boolean;
 }
 
 /**
@@ -50,6 +52,7 @@ export class TestCluster extends ProcessCluster {
     const { data: _, ...places } = options;
     const cluster = new TestCluster(checkClusterFile(await ProcessCluster.plan(places), "the tests' cluster"), options);
     await cluster.startAll();
+    if (options.fixedLeaders === true) await cluster.#fixLeaders();
     return cluster;
   }
 
@@ -57,7 +60,16 @@ export class TestCluster extends ProcessCluster {
   static async start(options: TestClusterOptions = {}): Promise<TestCluster> {
     const cluster = await TestCluster.create(options);
     await cluster.startAll();
+    if (options.fixedLeaders === true) await cluster.#fixLeaders();
     return cluster;
+  }
+
+  async #fixLeaders(): Promise<void> {
+    const { host, respPort } = this.firstNode;
+    const connection = await RespConnection.open({ host, port: respPort, tls: this.#tls });
+    const reply = await connection.call(["CONFIG", "SET", "leaders-follow-traffic", "no"]);
+    connection.close();
+    expect(reply).toBe("OK");
   }
 
   /** Returns the status that `sherd status` would show, queried through the first running node. */

@@ -10,7 +10,7 @@ const BETWEEN = 300;
  * exactly once. Each step waits for a number of increments instead of a time, so a slow disk does not weaken the test.
  */
 export async function countOnce(kills: number): Promise<void> {
-  const cluster = await TestCluster.start();
+  const cluster = await TestCluster.start({ fixedLeaders: true });
   const [stays, ...others] = cluster.names as [string, ...string[]];
   const counters = new Counters(cluster);
   await counters.through(stays);

@@ -6,7 +6,7 @@ import { TestCluster } from "./cluster.ts";
 export function clusterForFile(): () => TestCluster {
   let cluster: TestCluster;
   beforeAll(async () => {
-    cluster = await TestCluster.shared();
+    cluster = await TestCluster.shared({ fixedLeaders: true });
     return () => cluster.dispose();
   });
   beforeEach(async () => {

@@ -8,7 +8,7 @@ import { keysOfShards } from "../harness/load.ts";
 const bytes = (text: string): Uint8Array => new TextEncoder().encode(text);
 
 test("a corrupt row is never served: its replica stops, and the node's other replicas continue", async () => {
-  const cluster = await TestCluster.start();
+  const cluster = await TestCluster.start({ fixedLeaders: true });
   const [first, ...others] = keysOfShards(cluster.file, 1).map(({ key }) => key) as [string, ...string[]];
   const connections = cluster.connect();
   const value = randomBytes(2_048);

@@ -26,7 +26,7 @@ let port = 0;
 let node: RespConnection;
 
 beforeAll(async () => {
-  cluster = await TestCluster.shared();
+  cluster = await TestCluster.shared({ fixedLeaders: true });
   port = cluster.node("node-1").respPort;
 });
 afterAll(() => cluster.dispose());
@@ -271,7 +271,7 @@ test("without a quorum, export, import and copy say what they wait for and give 
 });
 
 test("an export finds the databases of shards whose leaders move to another node while it runs", async () => {
-  const cluster = await TestCluster.start({ shards: 6 });
+  const cluster = await TestCluster.start({ shards: 6, fixedLeaders: true });
   const address = { host: "127.0.0.1", port: cluster.node("node-1").respPort };
   const databases = Array.from({ length: 16 }, (_, database) => database);
   const node = await RespConnection.open(address);

@@ -10,7 +10,7 @@ const VALUE_BYTES = 2 * 1024 * 1024;
 const READS = 90;
 
 test("values of hundreds of megabytes, asked for at once through a node that does not lead, all arrive", async () => {
-  const cluster = await TestCluster.start({ shards: 3 });
+  const cluster = await TestCluster.start({ shards: 3, fixedLeaders: true });
   // A unit test checks that Raft messages are not queued after large replies. Here the leader may change, because of
   // rebalancing or a stalled host, and the reads must then find the new leader.
   const leader = (await cluster.leaders()).get(1) as string;

@@ -15,7 +15,11 @@ type Command = (string | Uint8Array)[];
 
 /** A cluster of one shard, with the node that leads it and one that does not. */
 async function start(memory = 4_096): Promise<{ cluster: TestCluster; leader: NodeSpec; follower: NodeSpec }> {
-  const cluster = await TestCluster.start({ shards: 1, args: () => ["--memory-mib", String(memory)] });
+  const cluster = await TestCluster.start({
+    shards: 1,
+    args: () => ["--memory-mib", String(memory)],
+    fixedLeaders: true,
+  });
   const leader = cluster.node((await cluster.leaders()).get(1) as string);
   return { cluster, leader, follower: cluster.file.nodes.find((node) => node !== leader) as NodeSpec };
 }

@@ -59,7 +59,7 @@ async function sendersOf(cluster: TestCluster): Promise<Record<"leader" | "follo
 
 /** Runs `body` on a new cluster. Meanwhile no other client may get an error, and no node may lose a leadership. */
 async function undisturbed(role: "leader" | "follower", body: (sender: Sender) => Promise<void>): Promise<void> {
-  const cluster = await TestCluster.start({ shards: 3, args: () => ARGS });
+  const cluster = await TestCluster.start({ shards: 3, args: () => ARGS, fixedLeaders: true });
   // A new cluster moves each leadership to the preferred replica, which would change the terms.
   const leaders = async (): Promise<unknown[]> => {
     const all = await cluster.leaders();
@@ -153,7 +153,7 @@ describe.each(["leader", "follower"] as const)("through the %s's node", (role) =
 });
 
 test("a large write takes effect once although its shard's leader is killed", async () => {
-  const cluster = await TestCluster.start({ shards: 1, args: () => ARGS });
+  const cluster = await TestCluster.start({ shards: 1, args: () => ARGS, fixedLeaders: true });
   const part = Buffer.alloc(48 * MIB, "part");
   const key = "k".repeat(16 * KIB);
   for (const [round, delayMs] of [100, 400, 1_000].entries()) {
@@ -169,7 +169,7 @@ test("a large write takes effect once although its shard's leader is killed", as
 });
 
 test("@sherd/client stores a value of 128 MiB, and commits a transaction of 100,000 writes", async () => {
-  const cluster = await TestCluster.start({ shards: 1, args: () => ARGS });
+  const cluster = await TestCluster.start({ shards: 1, args: () => ARGS, fixedLeaders: true });
   const { host, respPort } = cluster.node(cluster.names[0] as string);
   const client = await connect({ addresses: [`${host}:${respPort}`], timeoutMs: 120_000 });
   onTestFinished(() => client.close());

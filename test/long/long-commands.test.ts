@@ -59,12 +59,12 @@ test("after a restart, commands on cold rows take about as much CPU time as on w
 });
 
 async function startCluster(isSecure: boolean): Promise<[TestCluster, SecureContextOptions | undefined]> {
-  if (!isSecure) return [await TestCluster.start({ nodes: 3, shards: 3 }), undefined];
+  if (!isSecure) return [await TestCluster.start({ nodes: 3, shards: 3, fixedLeaders: true }), undefined];
   const authority = await TestAuthority.create();
   const { cert, key, ca } = await authority.issue("node");
   const tls = { ca: authority.text, cert: readFileSync(cert), key: readFileSync(key) };
   const args = (): string[] => ["--tls-cert", cert, "--tls-key", key, "--tls-ca", ca];
-  return [await TestCluster.start({ nodes: 3, shards: 3, args, tls }), tls];
+  return [await TestCluster.start({ nodes: 3, shards: 3, args, tls, fixedLeaders: true }), tls];
 }
 
 const termsOf = async (cluster: TestCluster): Promise<(number | undefined)[]> =>

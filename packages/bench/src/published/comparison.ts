@@ -76,10 +76,10 @@ export class Comparison {
   async run(): Promise<void> {
     const { sherd } = this.#systems;
     await this.#fill();
-    await this.#measure(
-      "cluster",
-      [set(1), get(1), set(16), get(16)].map((test) => this.#routed(test, this.#plan.keys, true)),
-    );
+    const routed = [set(1), get(1), set(16), get(16)].map((test) => this.#routed(test, this.#plan.keys, true));
+    // A new node compiles its code during its first seconds under load.
+    for (const { runners } of routed) await runners.sherd?.run(2 * this.#plan.seconds);
+    await this.#measure("cluster", routed);
     await this.#measureTransactions();
     await this.#gatherLeaders();
     await this.#measure("plain", [
@@ -92,6 +92,7 @@ export class Comparison {
     );
     await configure(sherd, { "read-leases": "yes" });
     await this.#measure("single", [{ ...this.#plain(get(1), 1, true), name: "GET with read leases" }]);
+    if ((await leadersOf(sherd)).size > 1) process.stderr.write("warning: leaders have left the plain client's node\n");
     await configure(sherd, { "read-leases": "no", "leaders-follow-traffic": "no" });
     await this.#untilLeaders(sherd.names.length, () => delay(POLL_SECONDS * 1_000));
     await this.#measureLargeValues();

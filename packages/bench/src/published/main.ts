@@ -2,7 +2,7 @@
  * Measures sherd beside Valkey and etcd, stores the results, and generates from them the tables and the chart of
  * docs/run/performance.md and the table of the README. It needs valkey-server, valkey-cli and etcd on the PATH.
  *
- *   npm run bench -- published [--seconds 1.5] [--rounds 3] [--keys 100000] [--kills 7] [--out DIRECTORY]
+ *   npm run bench -- published [--seconds 1.2] [--rounds 3] [--keys 100000] [--kills 7] [--out DIRECTORY]
  *   npm run bench -- published --render
  *
  * - `--out` writes the files below that directory instead of into the repository.
@@ -29,7 +29,7 @@ const LOAD_AVERAGE_MAX = 1;
 
 const { values } = parseArgs({
   options: {
-    seconds: { type: "string", default: "1.5" },
+    seconds: { type: "string", default: "1.2" },
     rounds: { type: "string", default: "3" },
     keys: { type: "string", default: "100000" },
     kills: { type: "string", default: "7" },

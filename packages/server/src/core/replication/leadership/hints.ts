@@ -52,7 +52,7 @@ export function databasesOf({ stateMachine }: Pick<Replica, "stateMachine">): Da
 /** The parts of the node that `LeaderHints` depends on. */
 export interface LeaderHintsDependencies {
   readonly self: NodeId;
-  readonly env: Pick<Env, "monotonicMs" | "wallMs">;
+  readonly env: Pick<Env, "monotonicMs" | "wallMs" | "log">;
   readonly links: PeerLinks;
   readonly raft: Pick<RaftCore, "progress">;
   readonly log: Pick<Log, "last">;
@@ -168,7 +168,10 @@ export class LeaderHints {
       this.#hosts = hostsOf(map.current);
     }
     this.eligibility.tick(nowMs);
+    const wasOverloaded = this.load.isOverloaded;
     this.load.tick(nowMs);
+    if (this.load.isOverloaded && !wasOverloaded)
+      this.#at.env.log("info", "commands take most of this node's time: its clients attract no leaders for a while");
     this.quiescence.tick(this.#hosts, self, upgrade.levels.inForce > LEVEL_1, nowMs);
   }
 
