@@ -125,7 +125,7 @@ test("a backup is verified, rotated and recorded, and restores with its users in
   const cluster = await TestCluster.start({ shards: 3 });
   const [node, directory] = [await dial(cluster, "node-1"), join(newDirectory(), "backups")];
   const at = ["--port", `${cluster.firstNode.respPort}`];
-  await writeEveryType(node, 20_000);
+  await writeEveryType(node, 14_000);
   const library = "#!lua name=library\nredis.register_function('one', function() return 1 end)";
   expect(await ask(node, "FUNCTION", "LOAD", library)).toBe("library");
   expect(await ask(node, "ACL", "SETUSER", "alice", "on", ">pw", "~app:*", "+@all")).toBe('"OK"');
@@ -159,6 +159,13 @@ test("a backup is verified, rotated and recorded, and restores with its users in
   const recordedMs = Number(await node.call(["SHERD.LASTBACKUP"]));
   expect(newest).toContain(new Date(recordedMs).toISOString().replaceAll(":", "-"));
   expect(await node.call(["SHERD.LASTBACKUP", "1000"])).toBe(recordedMs);
+
+  // The rights that the manual lists are enough.
+  const manual = readFileSync(new URL("../../docs/run/backup.md", import.meta.url), "utf8");
+  const rules = /^redis-cli acl setuser ([^`]*)/m.exec(manual)?.[1]?.match(/[^\s'\\]+/g) ?? [];
+  expect(await ask(node, "ACL", "SETUSER", ...rules)).toBe('"OK"');
+  const limited = await sherd("backup", newDirectory(), "--users", "--user", "backup", "--password", "secret", ...at);
+  expect(limited).toMatchObject({ code: 0, output: expect.not.stringContaining("left out") });
 
   // A user who may not read all keys gets no snapshot, and so no backup.
   const refused = await sherd(

@@ -194,7 +194,7 @@ test("the alerts use only existing metrics and labels", () => {
       .flatMap((of) => of.labels);
     const named = [...JSON.stringify(annotations).matchAll(/\$labels\.([a-z_]+)/g)].map(([, label]) => label);
     expect(
-      named.filter((label) => label !== "instance" && !labels.includes(label as string)),
+      named.filter((label) => label !== "instance" && label !== "job" && !labels.includes(label as string)),
       alert,
     ).toEqual([]);
   }

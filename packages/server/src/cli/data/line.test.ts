@@ -1,8 +1,16 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import { KEY_BYTES_MAX, VALUE_BYTES_MAX } from "../../core/base/index.ts";
-import { headerLine, LINE_BYTES_MAX, parseLine, recordLine, scriptLine } from "./line.ts";
+import { headerLine, LINE_BYTES_MAX, parseLine, scriptLine } from "./line.ts";
+import { LineBuffer } from "./line-buffer.ts";
+import type { DataRecord } from "./record.ts";
 import { ChunkedValue, type Value } from "./value.ts";
+
+function recordLine(record: DataRecord): string {
+  const lines = new LineBuffer();
+  lines.addRecord(record);
+  return Buffer.from(lines.take()).toString();
+}
 
 const lineOf = (key: Uint8Array | string, value: Value, expiresAtMs?: number): string =>
   recordLine({ database: 0, key: Buffer.from(key), value, expiresAtMs });

@@ -1,18 +1,8 @@
 import { DATABASES, ELEMENT_BYTES_MAX, KEY_BYTES_MAX, VALUE_BYTES_MAX } from "../../core/base/index.ts";
 import { decodeBytes, encodeBytes, InvalidLine, quoted } from "./json-bytes.ts";
-import type { DataRecord, LeftOut, LeftOutKey } from "./record.ts";
+import type { LeftOut, LeftOutKey } from "./record.ts";
 import { isStep } from "./stream-steps.ts";
-import {
-  type Chunk,
-  ChunkedValue,
-  fieldExpiryOf,
-  type Item,
-  isValueType,
-  itemsOf,
-  partsPerItem,
-  type ValueType,
-  withFieldExpiry,
-} from "./value.ts";
+import { type Chunk, type Item, isValueType, itemsOf, partsPerItem, type ValueType, withFieldExpiry } from "./value.ts";
 
 /*
  * The lines of an export file, which docs/run/data.md describes. A file is a sequence of sections, each from a header
@@ -90,32 +80,6 @@ export const userLine = (rules: string): string => lineOf({ user: encodeBytes(Bu
 /** A key that is too long is named by its beginning. */
 export const leftOutLine = ({ key, database, reason }: LeftOutKey): string =>
   lineOf({ leftOutKey: encodeBytes(key.subarray(0, KEY_BYTES_MAX)), database, reason });
-
-/** A key with its whole value. */
-export function recordLine({ key, value, expiresAtMs }: DataRecord): string {
-  if (!(value instanceof ChunkedValue))
-    return lineOf({ key: encodeBytes(key), value: encodeBytes(value), expiresAtMs });
-  return lineOf({
-    key: encodeBytes(key),
-    type: value.type,
-    ...encodeItems(value.type, [...value.items()]),
-    expiresAtMs,
-  });
-}
-
-/** A key's line, followed by one line for each chunk of its value. */
-export function* chunkedLines({ key, expiresAtMs }: DataRecord, value: ChunkedValue): Generator<string> {
-  yield lineOf({ key: encodeBytes(key), type: value.type, chunks: value.chunkCount, expiresAtMs });
-  let number = 0;
-  for (const chunk of value.chunks()) yield lineOf({ chunk: ++number, ...encodeItems(value.type, chunk) });
-}
-
-function encodeItems(type: ValueType, items: Chunk): Fields {
-  if (type === "string") return { value: encodeBytes(Buffer.concat(items.flat())) };
-  if (type === "stream") return { value: items.map((step) => step.map(encodeBytes)) };
-  const value = items.flatMap((item) => item.slice(0, 2).map(encodeBytes));
-  return items.some(({ length }) => length > 2) ? { value, fieldsExpireAtMs: items.map(fieldExpiryOf) } : { value };
-}
 
 /** Throws InvalidLine. */
 export function parseLine(text: string): Line {

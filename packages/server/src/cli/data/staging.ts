@@ -14,7 +14,7 @@ import { type Command, firstError, listOf, type Word } from "./replies.ts";
 import { stagingKeysOf } from "./slot-keys.ts";
 import type { Store } from "./store.ts";
 import { commandsOfSteps } from "./stream-steps.ts";
-import { type ChunkedValue, isFieldExpired } from "./value.ts";
+import { type Chunk, type ChunkedValue, isFieldExpired } from "./value.ts";
 
 /*
  * A chunked value is built under a staging key in the slot of its real key, and the last step renames it. So the real
@@ -67,6 +67,12 @@ if failure then
 end
 return ARGV[3] == 'more' and 'staged' or 'stored'`;
 
+/** KEYS: the key. ARGV: its expiry time or nothing, and one command without the key, which creates the whole value. */
+const CREATE_SCRIPT = Buffer.from(`if redis.call('exists', KEYS[1]) == 1 then return 0 end
+redis.call(ARGV[2], KEYS[1], unpack(ARGV, 3))
+if ARGV[1] ~= '' then redis.call('pexpireat', KEYS[1], ARGV[1]) end
+return 1`);
+
 /** `exists`: the key was left as it is. `expired`: the key, or every field of the hash, has expired. */
 export type Outcome = "stored" | "exists" | "expired";
 
@@ -81,6 +87,8 @@ export interface StagedWrite {
 
 /** Stores the value atomically. */
 export async function storeStaged(write: StagedWrite): Promise<Outcome> {
+  const command = write.replaces ? undefined : singleCommandOf(write.value);
+  if (command !== undefined) return create(write, command);
   for (let attempt = 0; attempt < STAGING_ATTEMPTS_MAX; attempt += 1) {
     // A last step whose reply was lost also ends here. The next attempt then finds the key, or replaces it with the
     // same value.
@@ -91,6 +99,29 @@ export async function storeStaged(write: StagedWrite): Promise<Outcome> {
     `storing ${describeBytes(write.record.key)} at ${write.store.name}: its staging key disappeared ${STAGING_ATTEMPTS_MAX} times, or the connection was lost as often. ` +
     "Check that the server does not evict keys (maxmemory) and that no client flushes the database.";
   throw new SherdError("SHERD_OPERATION_FAILED", detail);
+}
+
+/** The one command that builds a small collection without field TTLs, or undefined for any other value. */
+function singleCommandOf(value: ChunkedValue): Command | undefined {
+  const { type, chunkCount, widestItem, bytes } = value;
+  if (type === "string" || type === "stream" || chunkCount !== 1 || widestItem > 2 || bytes > CHUNK_BYTES)
+    return undefined;
+  const [items = []] = value.chunks();
+  return items.length <= STEP_MEMBERS_MAX ? addCommandOf(type, items) : undefined;
+}
+
+/** Most collections are small and new. One command is atomic by itself, so they need no staging key. */
+async function create(
+  { store, record: { key, expiresAtMs }, onCommit }: StagedWrite,
+  command: Command,
+): Promise<Outcome> {
+  const reply = await store.call(
+    key,
+    ["EVAL", CREATE_SCRIPT, "1", key, String(expiresAtMs ?? ""), ...command],
+    onCommit,
+  );
+  if (typeof reply !== "number") throw store.failure("storing", key, reply);
+  return reply === 1 ? "stored" : "exists";
 }
 
 async function runSteps({ store, record, value, replaces, onCommit }: StagedWrite): Promise<Outcome | "lost"> {
@@ -209,9 +240,21 @@ const bytesOfWords = (words: Command): number => words.reduce((sum, { length }) 
 
 const ADD_COMMAND = { hash: "hset", list: "rpush", set: "sadd", zset: "zadd" } as const;
 
-function membersOf([name, ...words]: Command): number {
-  if (name === "rpush" || name === "sadd") return words.length;
-  return name === "hset" || name === "zadd" ? words.length / 2 : 1;
+function addCommandOf(type: keyof typeof ADD_COMMAND, items: Chunk): Command {
+  const words: Word[] = [ADD_COMMAND[type]];
+  for (const item of items) {
+    // ZADD takes the score before the member.
+    if (type === "zset") words.push(item[1] as Uint8Array);
+    words.push(item[0] as Uint8Array);
+    if (type === "hash") words.push(item[1] as Uint8Array);
+  }
+  return words;
+}
+
+function membersOf(command: Command): number {
+  const [name] = command;
+  if (name === "rpush" || name === "sadd") return command.length - 1;
+  return name === "hset" || name === "zadd" ? (command.length - 1) / 2 : 1;
 }
 
 /** The commands, without the key, that build the value. */
@@ -224,9 +267,7 @@ function* commandsOf(value: ChunkedValue, hasCounters: boolean): Generator<Comma
       for (let from = 0; from < chunk.length; from += STEP_MEMBERS_MAX) {
         const nowMs = Date.now();
         const items = chunk.slice(from, from + STEP_MEMBERS_MAX).filter((item) => !isFieldExpired(item, nowMs));
-        // ZADD takes the score before the member.
-        const words = items.flatMap((item) => (type === "zset" ? item.toReversed() : item.slice(0, 2)));
-        if (words.length > 0) yield [ADD_COMMAND[type], ...words];
+        if (items.length > 0) yield addCommandOf(type, items);
         for (const [field, , expiresAtMs] of items) {
           if (expiresAtMs !== undefined) yield ["hpexpireat", expiresAtMs, "fields", "1", field as Uint8Array];
         }

@@ -1,25 +1,16 @@
 import { Budget } from "./budget.ts";
 import type { Extras } from "./extras.ts";
 import { UNSPOOLED_BYTES_MAX } from "./limits.ts";
-import {
-  chunkedLines,
-  footerLine,
-  functionLine,
-  headerLine,
-  leftOutLine,
-  recordLine,
-  scriptLine,
-  userLine,
-  VERSION,
-} from "./line.ts";
+import { footerLine, functionLine, headerLine, leftOutLine, scriptLine, userLine, VERSION } from "./line.ts";
+import { LineBuffer } from "./line-buffer.ts";
 import { type DataRecord, LeftOut, type LeftOutKey, type Sink } from "./record.ts";
 import { ChunkedValue, disposeValue } from "./value.ts";
 
-type WriteText = (text: string) => Promise<void>;
+type Write = (bytes: string | Uint8Array) => Promise<void>;
 
 /** Writes an export as JSON lines. */
 export async function writeLines(
-  write: WriteText,
+  write: Write,
   fill: (sink: Sink) => Promise<void>,
   extras: Extras,
 ): Promise<{ readonly keys: number; readonly leftOut: LeftOut }> {
@@ -34,32 +25,39 @@ export async function writeLines(
 class SectionWriter implements Sink {
   keys = 0;
   readonly leftOut: LeftOut = new LeftOut();
-  readonly #write: WriteText;
+  readonly #write: Write;
   /** Keeps the lines of a chunked value together. */
   readonly #mutex: Budget = new Budget(1);
   #section = { version: VERSION.plain as number, database: 0, keys: 0, leftOut: new LeftOut() };
 
-  constructor(write: WriteText) {
+  constructor(write: Write) {
     this.#write = write;
   }
 
   async take(records: readonly DataRecord[]): Promise<void> {
     let written = Promise.resolve();
     await this.#mutex.run(1, async () => {
-      let text = "";
+      const lines = new LineBuffer();
       for (const record of records) {
         const { value, database } = record;
         if (value instanceof ChunkedValue && value.cost > UNSPOOLED_BYTES_MAX) {
-          await this.#write(text + this.#enter(VERSION.chunks, database));
-          text = "";
-          for (const line of chunkedLines(record, value)) await this.#write(line);
-        } else text += this.#enter(database === 0 ? VERSION.plain : VERSION.databases, database) + recordLine(record);
+          lines.addText(this.#enter(VERSION.chunks, database));
+          lines.addChunkedKey(record, value);
+          let number = 0;
+          for (const chunk of value.chunks()) {
+            lines.addChunk(++number, value.type, chunk);
+            await this.#write(lines.take());
+          }
+        } else {
+          lines.addText(this.#enter(database === 0 ? VERSION.plain : VERSION.databases, database));
+          lines.addRecord(record);
+        }
         disposeValue(value);
         this.#section.keys += 1;
         this.keys += 1;
       }
       // The stream keeps the order, so the next batch need not wait for this write.
-      written = this.#write(text);
+      written = this.#write(lines.take());
     });
     await written;
   }

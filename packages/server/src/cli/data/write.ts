@@ -176,6 +176,9 @@ function whyUnstorable(value: ChunkedValue, { hasFieldExpiry }: Source): string 
   return undefined;
 }
 
+/** Encoding a word for every key would cost as much as the rest of its command. */
+const [SET, NX, PXAT] = [Buffer.from("SET"), Buffer.from("NX"), Buffer.from("PXAT")];
+
 async function storeRecord(
   store: Store,
   record: DataRecord,
@@ -184,8 +187,8 @@ async function storeRecord(
 ): Promise<Outcome> {
   const { key, value, expiresAtMs } = record;
   if (value instanceof ChunkedValue) return storeStaged({ store, record, value, replaces, onCommit });
-  const expiry = expiresAtMs === undefined ? [] : ["PXAT", String(expiresAtMs)];
-  const reply = await store.call(key, ["SET", key, value, ...expiry, ...(replaces ? [] : ["NX"])], onCommit);
+  const expiry = expiresAtMs === undefined ? [] : [PXAT, Buffer.from(String(expiresAtMs))];
+  const reply = await store.call(key, [SET, key, value, ...expiry, ...(replaces ? [] : [NX])], onCommit);
   if (reply !== "OK" && reply !== null) throw store.failure("storing", key, reply);
   return reply === null ? "exists" : "stored";
 }

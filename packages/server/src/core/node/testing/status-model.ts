@@ -41,6 +41,8 @@ export function idleStatusModel(id: NodeId, map: ClusterMap): StatusModel {
       failedTransfers: 0,
     },
     move: undefined,
+    lastBackupAtMs: undefined,
+    lastBackupAgeMs: undefined,
     atomicReads: { reads: 0, conflicts: 0 },
     wal: { writes: 0, writtenBytes: 0, entries: 0, segments: 0, rewrites: 0, syncs: new DurationHistogram() },
     walRetainedBytes: 0,
