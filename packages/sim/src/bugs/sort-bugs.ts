@@ -23,7 +23,7 @@ export const sortBugs: readonly Bug[] = [
       },
     }),
     profile: "crashes",
-    commandNames: ["sort", "sort", "rpush", "sadd", "mset", "set"],
+    commandNames: ["sort", "sort", "rpush", "rpushx", "mset"],
     startsNew: true,
     foundBySeed: 1n,
   },

@@ -57,9 +57,9 @@ export class CommandGenerator {
     return (this.#tag ?? this.#drawTag()) + (isOwn ? this.#family : this.#random.pick(NAMES));
   }
 
-  /** Returns a key that usually holds a collection of this family. */
-  keyOf(family: string): string {
-    return (this.#tag ?? this.#drawTag()) + family;
+  /** Returns the name with a hash tag. The name of a family gives a key that usually holds such a collection. */
+  keyOf(name: string): string {
+    return (this.#tag ?? this.#drawTag()) + name;
   }
 
   keys(): string[] {

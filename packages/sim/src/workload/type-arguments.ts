@@ -21,9 +21,9 @@ function area(draw: CommandGenerator): string[] {
   return [...center, ...(draw.below(2) === 0 ? ["byradius"] : ["bybox", "900"]), ...radius(draw), ...order(draw)];
 }
 
-/** `{any:0}*` names existing keys for the elements a, b and c. `{any:*}a` does so in all shards for small numbers. */
+/** A pattern with the command's tag names keys of its slot for a, b and c. The others name keys of all shards for digits. */
 const pattern = (draw: CommandGenerator): string =>
-  draw.one("{any:*}a", "{any:*}b", "{any:0}*", `{any:*}hash->${member(draw)}`, "#");
+  draw.below(3) > 0 ? draw.keyOf("*") : draw.one("{any:*}a", `{any:*}hash->${member(draw)}`, "#");
 const sorting: Arguments = (draw) => [
   draw.keyOf(draw.one("list", "list", "set", "sorted-set")),
   ...(draw.below(5) === 0 ? [] : ["alpha"]),

@@ -78,7 +78,8 @@ export const VALUE_ARGUMENTS: Readonly<Record<string, Arguments>> = {
   rpop: some,
   rpoplpush: (draw) => [draw.key(), draw.key()],
   rpush: elements,
-  rpushx: elements,
+  // These elements make the patterns of SORT name existing keys.
+  rpushx: (draw) => [draw.key(), ...several(draw, (each) => [each.one("a", "b", "c", String(each.below(8)))])],
   sadd: members,
   sdiffstore: (draw) => [draw.key(), ...draw.keys()],
   sintercard: (draw) => [...counted(draw), ...draw.maybe(["limit", "3"])],

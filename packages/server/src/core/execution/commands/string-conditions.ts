@@ -26,7 +26,7 @@ type HandlerResult = Reply | typeof NOT_RESIDENT;
 const DIGEST_DIGITS = 16;
 /** The work of hashing a string, in addition to that of each of its bytes. */
 const DIGEST_WORK_BYTES = 2_048;
-const HASHED_BYTE_WORK_BYTES = 4;
+const HASHED_BYTE_WORK_BYTES = 12;
 
 const NOT_A_DIGEST = err(`must be exactly ${DIGEST_DIGITS} hexadecimal characters`);
 const NOT_A_STRING = err("Key should be of string type if conditions are specified");

@@ -270,7 +270,7 @@ test("every command that takes many keys or elements is compared", () => {
     Object.values(FAMILIES).flatMap(({ commands }) => commands.map((line) => specOf(line).name)),
   );
   // These run the same code as EVAL and EVAL_RO.
-  for (const name of ["evalsha", "evalsha_ro"]) compared.add(name);
+  for (const name of ["evalsha", "evalsha_ro", "fcall", "fcall_ro"]) compared.add(name);
   const variadic = commandsByOpcode.filter(({ syntax }) => syntax.includes("..."));
   expect(variadic.length).toBeGreaterThan(50);
   expect(variadic.map(({ name }) => name).filter((name) => !compared.has(name))).toEqual([]);
