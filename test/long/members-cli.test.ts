@@ -60,7 +60,8 @@ test("without a quorum, each command says so and none blames the version or the 
     sherd("status", ...http),
     sherd("check", "--host", host, "--port", `${respPort}`),
   ]);
-  const noQuorum = /^Nothing was changed: the cluster map has no quorum.*\(node-2, node-3\)\.\n$/;
+  const noQuorum =
+    /^Nothing was changed: the cluster map has no quorum.*\(node-2, node-3\)\..*sherd cluster recover.*\n$/;
   expect(replace).toEqual({ code: 1, output: expect.stringMatching(noQuorum) });
   expect(token).toEqual({ code: 1, output: expect.stringMatching(noQuorum) });
   expect(upgrade).toEqual({ code: 0, output: expect.stringContaining("is enabled") });

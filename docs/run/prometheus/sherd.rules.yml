@@ -8,7 +8,7 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: Shard {{ $labels.shard }} has no leader
-          description: The shard's keys cannot be read or written. A quorum of its replicas must be running and connected.
+          description: The shard's keys cannot be read or written. A quorum of its replicas must be running and connected. If their nodes are lost for good, see `sherd cluster recover`.
       - alert: SherdReplicaStopped
         expr: sherd_raft_stopped == 1
         labels: { severity: critical }

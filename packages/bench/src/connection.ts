@@ -71,6 +71,7 @@ class FakeNode {
       largeRequests: LARGE_REQUEST_LIMITS,
       meter: { add: () => {} },
       map: undefined as never,
+      recovery: undefined as never,
       shardOf: () => groupId(1),
       leaderOf: () => undefined,
       isUp: () => true,

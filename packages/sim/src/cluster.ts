@@ -30,6 +30,10 @@ function raftCoreBytes(): Uint8Array {
 export interface ClusterOptions {
   readonly nodes: number;
   readonly shards: number;
+  /** The replicas of each shard. Defaults to `nodes`. */
+  readonly copies?: number;
+  /** Replaces the checkers that compare the replicas. */
+  readonly watch?: (name: string) => NodeWatcher;
   /** The number of hosts that are not yet members. Defaults to 0. */
   readonly spares?: number | undefined;
   readonly network: NetworkOptions;
@@ -58,7 +62,7 @@ export class Cluster {
 
   constructor(world: World, options: ClusterOptions) {
     this.world = world;
-    this.plan = makePlan(options.nodes, options.shards);
+    this.plan = makePlan(options.nodes, options.shards, options.copies);
     const planned = [...this.plan.nodes.values()];
     const spares = Array.from({ length: options.spares ?? 0 }, (_, at) => nodeInfo(options.nodes + at + 1));
     this.network = new SimNetwork(
@@ -88,7 +92,9 @@ export class Cluster {
         engineKind: options.engine ?? "memory",
         engineMs: options.engineMs,
         newMarks: options.newMarks ?? NEW_MARKS,
-        watcher: this.#withKeyWaits(agreement.watch(info.name, () => this.#host(info.name).mayHaveLostData)),
+        watcher:
+          options.watch?.(info.name) ??
+          this.#withKeyWaits(agreement.watch(info.name, () => this.#host(info.name).mayHaveLostData)),
         sabotage: options.sabotage,
       });
     this.hosts = planned.map((info) => host(info, this.plan));

@@ -15,8 +15,8 @@ import type { ClusterMap, NodeInfo, ShardInfo } from "sherd/core/replication/clu
 
 const hexId = (number: number): string => number.toString(16).padStart(40, "0");
 
-/** Returns the bootstrap plan, in which every node has a replica of every group. */
-export function makePlan(nodes: number, shards: number): ClusterMap {
+/** Returns the bootstrap plan, in which every node has a replica of the meta group, and by default of every shard. */
+export function makePlan(nodes: number, shards: number, copies: number = nodes): ClusterMap {
   const infos = Array.from({ length: nodes }, (_, at) => nodeInfo(at + 1));
   let replicas = 0;
   const members = (first: number): { replica: ReturnType<typeof replicaId>; node: NodeId }[] =>
@@ -28,7 +28,7 @@ export function makePlan(nodes: number, shards: number): ClusterMap {
   const shardInfos: ShardInfo[] = Array.from({ length: shards }, (_, at) => ({
     group: groupId(at + 1),
     slots: [{ from: Math.floor((at * SLOT_COUNT) / shards), to: Math.floor(((at + 1) * SLOT_COUNT) / shards) - 1 }],
-    replicas: members(at),
+    replicas: members(at).slice(0, copies),
     epoch: 1,
   }));
   return {

@@ -197,6 +197,13 @@ export const PROFILES: Readonly<Record<string, ProfileKind>> = {
     targeted: { straggler: 1 },
     compacting: true,
   },
+  "lost-quorum": {
+    what: "a majority is lost for good during transactions and moves, and an interrupted recovery brings the cluster back",
+    faults: [],
+    share: 0,
+    network: "any",
+    leveldb: 0.3,
+  },
   "beyond-budget": {
     what: "corruption of any number of disks; safety is checked, but availability is not",
     faults: [...DAMAGE, "crash", "crash all", "isolate", "shutdown"],

@@ -14,6 +14,7 @@ import { Cluster } from "./cluster.ts";
 import type { EngineKind } from "./engine/index.ts";
 import { type FaultStep, Faults } from "./faults/index.ts";
 import { LeaseOperator } from "./lease-operator.ts";
+import { LOST_QUORUM, playLostQuorum } from "./lost-quorum/index.ts";
 import { COPIES, Members } from "./members.ts";
 import type { Sabotage, SimHost } from "./node/index.ts";
 import { drawProfile, type Profile } from "./profile.ts";
@@ -102,11 +103,28 @@ const isFinal = ({ client }: Operation): boolean => client === FINAL;
 export function runSeed(options: RunOptions): RunResult {
   const restore = options.sabotage?.patch?.();
   try {
-    return new Run(options).result();
+    return options.profile === LOST_QUORUM ? runLostQuorum(options) : new Run(options).result();
   } finally {
     restore?.();
     observeMarks(undefined);
   }
+}
+
+/** Such a run draws its numbers of nodes and shards from the seed, and has its own faults. */
+function runLostQuorum(options: RunOptions): RunResult {
+  const world = new World(options.seed, options.print);
+  observeMarks((name) => world.coverage.count(`${MARK}${name}`));
+  let [operations, violation]: [number, Violation | undefined] = [0, undefined];
+  try {
+    operations = playLostQuorum(world, options);
+  } catch (error) {
+    if (!(error instanceof Violation)) throw error;
+    violation = error;
+  }
+  const { trace, nowMs: virtualMs, coverage } = world;
+  const lastEvents = violation === undefined ? [] : trace.last;
+  const rest = { undecided: 0, faults: [], history: [] };
+  return { seed: options.seed, hash: trace.hash, violation, virtualMs, operations, coverage, lastEvents, ...rest };
 }
 
 class Run {

@@ -6,6 +6,7 @@ import { registerCreate } from "./cluster-create.ts";
 import { registerGrow } from "./cluster-grow.ts";
 import { EXIT, type ExitCode, runSubcommand } from "./exit.ts";
 import { registerMembers, sendClusterCommand } from "./members.ts";
+import { registerRecover } from "./recover.ts";
 import { registerReshard } from "./reshard.ts";
 import { addStatusOptions, clusterStatus, type StatusOptions } from "./status.ts";
 import { table } from "./text-table.ts";
@@ -37,6 +38,7 @@ export function register(program: Command): void {
     .action((options: UpgradeOptions) => runSubcommand(() => upgrade(options)));
   registerMembers(cluster);
   registerReshard(cluster);
+  registerRecover(cluster);
 }
 
 async function upgrade(options: UpgradeOptions): Promise<ExitCode> {

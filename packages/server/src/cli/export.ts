@@ -1,12 +1,14 @@
-import type { Command } from "commander";
+import { type Command, Option } from "commander";
 import type { ExportSource } from "./data/index.ts";
 import { EXIT, type ExitCode, runSubcommand } from "./exit.ts";
 import { compressOption, type ExportingOptions, usersOption, withSource, withStore, writeSource } from "./exporting.ts";
+import { stoppable } from "./interrupt.ts";
 import { addRespOptions } from "./options.ts";
 import { addTransferOptions } from "./transfer.ts";
 
 interface ExportOptions extends ExportingOptions {
   readonly requireSnapshot?: true;
+  readonly data?: readonly string[];
 }
 
 export function register(program: Command): void {
@@ -16,7 +18,35 @@ export function register(program: Command): void {
     .addOption(usersOption())
     .addOption(compressOption("(default: by the end of the file's name, such as .gz or .zst)"))
     .option("--require-snapshot", "fail if the store gives no snapshot, instead of reading its keys one by one")
-    .action((file: string, options: ExportOptions) => runSubcommand(() => exportStore(file, options)));
+    .addOption(
+      new Option(
+        "--data <directory>",
+        "read the data directory of a stopped node instead of a running store (repeatable)",
+      )
+        .argParser((directory: string, others: readonly string[] = []) => [...others, directory])
+        .conflicts("requireSnapshot"),
+    )
+    .action((file: string, options: ExportOptions) =>
+      runSubcommand(() =>
+        options.data === undefined ? exportStore(file, options) : exportStopped(options.data, file, options),
+      ),
+    );
+}
+
+async function exportStopped(directories: readonly string[], file: string, options: ExportOptions): Promise<ExitCode> {
+  const [{ STANDARD }, { openStoppedNodes }] = await Promise.all([
+    import("./data/index.ts"),
+    import("./stopped/index.ts"),
+  ]);
+  let isInterrupted = false;
+  const stop = (): void => {
+    // A write to standard output may block forever. Exiting also removes the scratch stores.
+    if (file === STANDARD) process.exit(EXIT.error);
+    isInterrupted = true;
+  };
+  const open = (): Promise<ExportSource> =>
+    openStoppedNodes(directories, { users: options.users === true, isInterrupted: () => isInterrupted });
+  return stoppable(stop, () => exportSource(open, file, options));
 }
 
 async function exportStore(file: string, options: ExportOptions): Promise<ExitCode> {

@@ -141,7 +141,7 @@ function noQuorum({ nodes }: ClusterStatus): string {
   const advice =
     silent.length === 0
       ? "Check the network between the nodes, and see `sherd status`"
-      : `Start the unreachable nodes that still have their data (${silent.join(", ")})`;
+      : `Start the unreachable nodes that still have their data (${silent.join(", ")}). If too many are lost for good, run \`sherd cluster recover --lost NAME,...\``;
   return `the cluster map has no quorum, and a membership change needs a majority of its replicas. ${advice}`;
 }
 

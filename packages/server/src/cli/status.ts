@@ -61,6 +61,9 @@ const UPGRADE_WARNING = [
   "Start this version on every node, then run `sherd cluster upgrade --finish`. `sherd cluster upgrade` shows what is missing.",
 ].join("\n");
 
+const RECOVERY_ADVICE =
+  "Start the unreachable nodes. If their data is lost for good, `sherd cluster recover --lost NAME,...` shows what survives.";
+
 export function formatStatus(status: ClusterStatus): string {
   const hasZones = status.nodes.some(({ zone }) => zone !== undefined);
   const nodes = status.nodes.map((node) => [
@@ -109,6 +112,7 @@ export function formatStatus(status: ClusterStatus): string {
     ]),
     "",
     verdict,
+    ...(status.ok || status.nodes.every(({ state }) => state !== "unreachable") ? [] : [RECOVERY_ADVICE]),
     ...(status.crossShard === undefined ? [] : [describeCrossShard(status.crossShard)]),
     ...(status.reshard === undefined ? [] : [`Slots are being moved. ${describeProgress(status.reshard)}`]),
     ...(status.rebalancing ? ["Replicas are still being moved. `sherd wait --ready` waits until that is done."] : []),

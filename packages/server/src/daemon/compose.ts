@@ -212,22 +212,9 @@ async function openNodeOn(
   },
 ): Promise<{ peers: Peers; node: Node }> {
   const { config, env, events } = parts;
-  const self: NodeInfo = {
-    id: config.nodeId,
-    name: config.name,
-    addresses: config.addresses,
-    bootCounter: config.bootCounter,
-    directory: config.directoryId,
-    zone: config.zone,
-  };
-  const identity = {
-    nodeId: config.nodeId,
-    clusterId: config.clusterId,
-    directoryId: config.directoryId,
-    bootCounter: config.bootCounter,
-    name: config.name,
-    addresses: config.addresses,
-  };
+  const { nodeId, clusterId, directoryId, bootCounter, name, addresses, zone } = config;
+  const self: NodeInfo = { id: nodeId, name, addresses, bootCounter, directory: directoryId, zone };
+  const identity = { nodeId, clusterId, directoryId, bootCounter, name, addresses };
   const membershipMarker = new MembershipMarker(config.dataDirectory, envOf("node", env).log);
   membershipMarker.onMap(parts.map);
   const options = { self: identity, map: parts.map, seeds: config.seeds, levels: config.levels };
@@ -242,6 +229,8 @@ async function openNodeOn(
         log: parts.log,
         store: parts.store,
         links: peers,
+        disk: parts.disk,
+        restart: config.restart,
         levels: config.levels,
         map: parts.map,
         commandOf: commandByOpcode,

@@ -1,6 +1,6 @@
 import { accessSync, constants, existsSync, readdirSync } from "node:fs";
 import { dirname, join, relative, resolve } from "node:path";
-import { type ClusterId, SherdError } from "../core/base/index.ts";
+import { bootCounter, type ClusterId, SherdError } from "../core/base/index.ts";
 import { DirectoryLevels, type NodeAddresses } from "../core/replication/cluster/index.ts";
 import { lockDirectory } from "../platform/disk/index.ts";
 import { explainPermissionError } from "../platform/owner.ts";
@@ -42,6 +42,8 @@ export interface DataDirectory {
   readonly isNew: boolean;
   /** Durably records that an existing cluster has admitted the node, and returns the new identity. */
   enter(cluster: ClusterId): Identity;
+  /** Durably increments the boot counter for another start within this process, and returns the new identity. */
+  countStart(): Identity;
   /** Updates `run.json`, which tells operators and scripts which process serves this directory, and on which ports. */
   writeRunFile(news: Partial<RunFile>): void;
   release(): Promise<void>;
@@ -82,6 +84,7 @@ export async function openDataDirectory(
         isNew: !isMember(opened) && !isBootstrapped(path),
         levels: new DirectoryLevels(opened.levels, (levels) => void write({ ...identity, levels })),
         enter: (cluster) => write(asMember(identity, cluster)),
+        countStart: () => write({ ...identity, bootCounter: bootCounter(identity.bootCounter + 1) }),
         writeRunFile: (news) => {
           run = { ...run, ...news };
           writeFileDurably(dataPaths(path).runFile, `${JSON.stringify(run, undefined, 2)}\n`);

@@ -158,6 +158,9 @@ export function writeIdentity(path: string, { levels, ...identity }: Identity, f
   writeFileDurably(dataPaths(path).identity, `${JSON.stringify(json, undefined, 2)}\n`, fs);
 }
 
+/** Reads the identity of a data directory without counting a start. */
+export const identityOf = (path: string): Identity => readIdentity(dataPaths(path).identity, nodeFs);
+
 function readIdentity(path: string, fs: FileSystem): Identity {
   const text = fs.readFileSync(path, "utf8");
   let json: unknown;

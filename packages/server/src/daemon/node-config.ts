@@ -82,6 +82,8 @@ export interface NodeConfig extends GivenSettings {
   readonly users?: readonly UserInfo[];
   /** Writes the error to the diagnostic log and to stderr, and exits the process before any other code runs. */
   readonly fatal: (error: Error) => never;
+  /** Closes the node and starts it again within this process, as the recovery from a lost quorum requires. */
+  readonly restart: () => void;
 }
 
 /** A node whose ports are open. */

@@ -161,11 +161,27 @@ async function run(
     logger: log.logger,
     ...(users !== undefined && { users }),
     fatal: lifecycle.fatal,
+    restart: () => lifecycle.restart(() => serve(configAgain(config, directory), startNode, lifecycle, Date.now())),
   };
+  await serve(config, startNode, lifecycle, startedAtMs);
+}
+
+/** The node may have joined its cluster since the first start, which has changed its ids. */
+function configAgain(config: NodeConfig, directory: DataDirectory): NodeConfig {
+  const { node, plan, bootCounter } = directory.countStart();
+  return { ...config, nodeId: node, clusterId: plan.clusterId, plan, bootCounter, joinState: undefined };
+}
+
+async function serve(
+  config: NodeConfig,
+  startNode: StartNode,
+  lifecycle: NodeLifecycle,
+  startedAtMs: number,
+): Promise<void> {
   try {
     const node = await startNode(config);
     lifecycle.listens(node);
-    lifecycle.inform(`${options.name} listens: ${describe(addresses)}`);
+    lifecycle.inform(`${config.name} listens: ${describe(config.addresses)}`);
     await node.ready;
   } catch (error) {
     return lifecycle.fatal(error);
@@ -387,6 +403,27 @@ class NodeLifecycle {
     void this.#close(this.#node, handOver).catch(this.fatal);
   }
 
+  /** Closes the node and then calls `start`. A request to stop in between ends the process at once, like a crash. */
+  restart(start: () => Promise<void>): void {
+    const run = async (): Promise<void> => {
+      const node = this.#node;
+      if (this.#stopping) return;
+      // A peer can bring the news while the node is still opening its client ports.
+      if (node === undefined) return void setTimeout(() => this.restart(start), HEARTBEAT_MS);
+      this.#node = undefined;
+      this.inform(`${this.#options.name} is restarting for the recovery from a lost quorum`);
+      await this.#closeNode(node);
+      await start();
+    };
+    setImmediate(() => void run().catch(this.fatal));
+  }
+
+  async #closeNode(node: RunningNode): Promise<void> {
+    if ((await withTimeout(CLOSE_MS_MAX, node.close())) !== "late") return;
+    const what = node.closing === undefined ? "" : `: ${node.closing}`;
+    throw new SherdError("SHERD_DISK_HANGS", `Closing did not finish within ${CLOSE_MS_MAX} ms${what}.`);
+  }
+
   /** Does nothing while the node is starting, because no certificates are in use yet. */
   #reload(): void {
     this.#log.process.info("SIGHUP: reloading the certificates");
@@ -397,10 +434,7 @@ class NodeLifecycle {
     if (handOver && (await withTimeout(LEADERSHIP_TRANSFER_MS_MAX, node.transferLeadership())) === "late") {
       this.#log.process.warn(`leadership transfer did not finish within ${LEADERSHIP_TRANSFER_MS_MAX} ms`);
     }
-    if ((await withTimeout(CLOSE_MS_MAX, node.close())) === "late") {
-      const what = node.closing === undefined ? "" : `: ${node.closing}`;
-      throw new SherdError("SHERD_DISK_HANGS", `Closing did not finish within ${CLOSE_MS_MAX} ms${what}.`);
-    }
+    await this.#closeNode(node);
     this.inform(`${this.#options.name} has stopped`);
     await this.#log.close();
     await this.#directory.release();

@@ -4,6 +4,7 @@ import { MAP_CONFLICT, type MembersChange } from "sherd/core/replication/cluster
 import { decodeMessage, encodeForwardReply, encodeMembers, MessageTag } from "sherd/core/replication/messages";
 import { replaceMethods, type Sabotage } from "../node/index.ts";
 import type { Bug } from "./bug.ts";
+import { recoveryBugs } from "./recovery-bugs.ts";
 
 /** The name of the file in which `SavedMap` stores the cluster map. */
 const MAP_FILE = "map";
@@ -260,4 +261,5 @@ export const memberBugs: readonly Bug[] = [
     profile: "default",
     foundBySeed: 1n,
   },
+  ...recoveryBugs,
 ];

@@ -62,6 +62,7 @@ export interface BootOptions extends SimHostOptions {
 /** The marker file of a node that has bootstrapped, as in the daemon. */
 export const BOOTSTRAPPED = "bootstrapped";
 const IDENTITY = "identity";
+const RESTART_MS_MAX = 50;
 const JOIN_RETRY_MS = 1_000;
 const TICK_JITTER_MS = 4;
 
@@ -186,6 +187,9 @@ export class Boot {
         store,
         links: sabotage?.links?.(links, this.#at) ?? links,
         levels,
+        disk,
+        // The daemon restarts within its process, which differs from this only by a last flush.
+        restart: () => world.after(random.between(0, RESTART_MS_MAX), () => process.alive && process.crash("process")),
         map,
         onMap: (newer) => {
           savedMap.onMap(newer);

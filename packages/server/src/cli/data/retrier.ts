@@ -119,6 +119,7 @@ export class Retrier {
       const detail =
         `${this.#name} was unavailable for ${timeoutMs / 1000} s: ${cause} ` +
         "Check that its servers are running. In sherd, each shard needs a quorum of its replicas, and `sherd status` shows which nodes are down. " +
+        "If they are lost for good, see `sherd cluster recover`. " +
         "Then run the command again, or wait longer with --timeout.";
       this.#failure = new SherdError("SHERD_OPERATION_FAILED", detail);
       for (const { reject } of this.#pending) reject(this.#failure);

@@ -20,7 +20,7 @@ export const errorCatalogue = {
   SHERD_JOIN_REFUSED:
     "The cluster rejected the node's join request. Correct the reported cause, then start the node again.",
   SHERD_NODE_REMOVED:
-    "This node was removed from the cluster, and other nodes hold its data. Leave it stopped; you can delete its directory. To add the host again, start a node with an empty directory and --join.",
+    "This node was removed from the cluster, and other nodes hold its data. Leave it stopped; you can delete its directory. To add the host again, start a node with an empty directory and --join. If the cluster was recovered without this node, its directory may have writes that the others lack: move it away, and start the node as before (docs/run/recovery.md).",
   SHERD_DATA_FOREIGN_FILE: "The directory contains files that sherd did not create. Choose an empty directory.",
   SHERD_DATA_OWNER:
     "Start the node as the owner of its data directory. Alternatively, create the directory and give it, but not its parents, to the user that runs the node (chown -R USER DIRECTORY).",

@@ -7,6 +7,7 @@ import type { Published } from "../replication/messages/index.ts";
 import type { Request } from "../replication/replica/index.ts";
 import type { KeyChanges } from "./key-changes/index.ts";
 import type { ChangeMembers, ReshardCompletion, ReshardRequest } from "./member-changes.ts";
+import type { RecoveryControl } from "./recovery-agent.ts";
 import type { ReplicationProgress } from "./replication-progress.ts";
 import type { LatencySource } from "./status/collector.ts";
 import type { AtomicReadCounts, StatusModel } from "./status/model.ts";
@@ -24,7 +25,8 @@ export interface NodeApi {
   readonly map: ClusterMap;
   /**
    * True once the map includes everything that the meta group had committed when this process started. Only then may
-   * the users in the map be trusted for authentication. It never becomes false again.
+   * the users in the map be trusted for authentication. It never becomes false again. A node that is frozen for a
+   * recovery also trusts its map, because it serves no data and must admit the operator.
    */
   readonly mapIsCurrent: boolean;
   /** Returns the shard that owns the slot. */
@@ -35,7 +37,7 @@ export interface NodeApi {
   isUp(node: NodeId): boolean;
   /** Returns true if that node's replica of the group is corrupt, and therefore votes but serves no requests. */
   isVoteOnly(node: NodeId, group: GroupId): boolean;
-  /** Registers a listener that is called after `map` has been replaced by a newer one. */
+  /** Registers a listener that is called after `map` has been replaced by a newer one, or `mapIsCurrent` has changed. */
   onMap(listener: () => void): void;
 
   // --- Requests
@@ -103,6 +105,8 @@ export interface NodeApi {
    * never return. Returns the reason if the upgrade cannot be finished. Otherwise it finishes in the background.
    */
   finishUpgrade(without: readonly string[]): string | undefined;
+  /** The steps of `sherd cluster recover`. */
+  readonly recovery: RecoveryControl;
   /** Whether expired keys are deleted in the background. DEBUG SET-ACTIVE-EXPIRE sets this. */
   activeExpiry: boolean;
 

@@ -15,6 +15,7 @@ import type { EmptyShards } from "./empty-shards.ts";
 import type { KeyChangeLinks } from "./key-changes/index.ts";
 import type { MapChanges } from "./map-changes.ts";
 import type { MembershipController } from "./membership-controller.ts";
+import type { RecoveryAgent } from "./recovery-agent.ts";
 import type { ReplicaHost } from "./replica-host.ts";
 import type { ReplicaReconciler } from "./replica-reconciler.ts";
 import type { ReplicaScheduler } from "./replica-scheduler.ts";
@@ -48,6 +49,7 @@ interface EventLoopDependencies {
   readonly busy: BusyNodes;
   readonly upgrade: Upgrade;
   readonly keyChanges: KeyChangeLinks;
+  readonly recovery: Pick<RecoveryAgent, "isFrozen">;
   readonly bootstrapBarrier: BootstrapBarrier;
   readonly mapChanges: MapChanges;
   readonly members: MembershipController;
@@ -95,6 +97,7 @@ export class EventLoop {
 
   /** Proposes queued requests, runs the Raft core, writes to the log and to peers, applies entries and replies. */
   runIteration(): void {
+    if (this.#deps.recovery.isFrozen) return this.#runFrozenIteration();
     const { env, raft, raftEvents, log, store, links, admission, scheduler, host, requests, hints } = this.#deps;
     const startedMs = env.monotonicMs();
     if (this.#ticks.take()) this.#processTick();
@@ -123,6 +126,20 @@ export class EventLoop {
     requests.endIteration();
     this.#deps.busy.endIteration();
     this.iterations.recordMs(env.monotonicMs() - startedMs);
+  }
+
+  /** A frozen node only completes its writes to the disk and answers its connections. */
+  #runFrozenIteration(): void {
+    const { env, log, store, links, admission } = this.#deps;
+    if (this.#ticks.take()) {
+      log.tick();
+      this.#ticks.notifyListeners(env.monotonicMs());
+    }
+    log.flush();
+    admission.runIteration();
+    store.runIteration();
+    for (const listener of this.#endListeners) listener();
+    links.flush();
   }
 
   #processTick(): void {

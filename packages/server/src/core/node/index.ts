@@ -31,6 +31,7 @@ export { movedTo } from "./moved.ts";
 export { Node } from "./node.ts";
 export { type OpenNodeOptions, openNode } from "./open.ts";
 export type { PeerQueries, QueryFailure } from "./peer-queries.ts";
+export { mapOfWholeLog } from "./recovery-survey.ts";
 export type { ReplicationProgress } from "./replication-progress.ts";
 export type { LatencySource } from "./status/collector.ts";
 export type { GroupStatus, MoveState, Problem, ReplicaState, ShardUsage, StatusModel } from "./status/model.ts";

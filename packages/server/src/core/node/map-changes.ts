@@ -23,6 +23,7 @@ import type { Request } from "../replication/replica/index.ts";
 import type { Requests } from "../replication/routing/index.ts";
 import type { LocalMap } from "./local-map.ts";
 import { type ChangeMembers, MemberChanges, type ReshardCompletion, type ReshardRequest } from "./member-changes.ts";
+import type { RecoveryAgent } from "./recovery-agent.ts";
 import { type ChangeUsers, UserChanges } from "./user-changes.ts";
 
 interface MapChangesDependencies {
@@ -30,6 +31,7 @@ interface MapChangesDependencies {
   readonly map: LocalMap;
   readonly hints: Pick<LeaderHints, "reachableLeader" | "isUp">;
   readonly requests: Pick<Requests, "route">;
+  readonly recovery: Pick<RecoveryAgent, "isFrozen" | "refusal">;
 }
 
 /** Submits this node's changes of the cluster map to the meta group: its own addresses, users, members and settings. */
@@ -158,6 +160,8 @@ export class MapChanges {
     complete: Request["complete"],
     retried?: Request["retried"],
   ): void {
+    const { isFrozen, refusal } = this.#deps.recovery;
+    if (isFrozen && refusal !== undefined) return complete(refusal);
     const request: Request = {
       spec,
       args,

@@ -23,6 +23,7 @@ import type { NodeApi } from "./api.ts";
 import type { KeyChanges } from "./key-changes/index.ts";
 import type { ChangeMembers, ReshardCompletion, ReshardRequest } from "./member-changes.ts";
 import type { NodeOptions } from "./options.ts";
+import type { RecoveryAgent } from "./recovery-agent.ts";
 import { decodeProgress, progressQueryOf, type ReplicationProgress } from "./replication-progress.ts";
 import type { LatencySource } from "./status/collector.ts";
 import type { AtomicReadCounts, StatusModel } from "./status/model.ts";
@@ -49,6 +50,7 @@ export class Node implements NodeApi {
   readonly components: NodeComponents;
   readonly largeRequests: LargeRequestLimits;
   readonly meter: WorkMeter;
+  readonly recovery: RecoveryAgent;
   requestLimits: RequestLimits;
 
   constructor(options: NodeOptions) {
@@ -58,6 +60,7 @@ export class Node implements NodeApi {
     this.log = options.log;
     this.components = wireNode(options);
     this.admission = this.components.admission;
+    this.recovery = this.components.recovery;
     this.meter = this.components.busy.meter;
     this.largeRequests = this.components.largeRequests;
     // The limits of a new cluster apply before its groups have raised their level. Its first writes wait for that.
@@ -80,7 +83,7 @@ export class Node implements NodeApi {
   }
 
   get mapIsCurrent(): boolean {
-    return this.components.map.isCurrent;
+    return this.components.map.isCurrent || this.recovery.isFrozen;
   }
 
   shardOf(slot: Slot): GroupId | undefined {
@@ -105,11 +108,13 @@ export class Node implements NodeApi {
 
   onMap(listener: () => void): void {
     this.components.map.onChange(listener);
+    this.recovery.onFreeze(listener);
   }
 
   // --- Requests
 
   execute(request: Request): void {
+    if (this.recovery.refusal !== undefined) return request.complete(this.recovery.refusal);
     const { map, requests, slotFollower } = this.components;
     if (isSlotRead(request.spec.opcode)) return slotFollower.readKeys(request);
     const group = request.shard ?? map.shardOf(request.slot);
@@ -118,6 +123,7 @@ export class Node implements NodeApi {
   }
 
   coordinate(request: Request): void {
+    if (this.recovery.refusal !== undefined) return request.complete(this.recovery.refusal);
     const group = coordinatorOf(this.map);
     if (group === undefined) request.complete(request.spec.name.startsWith("evalsha") ? NO_SCRIPT : NO_COORDINATOR);
     else this.components.requests.route(group, request, request.args);
@@ -129,7 +135,7 @@ export class Node implements NodeApi {
 
   queryProgress(group: GroupId, complete: (progress: ReplicationProgress | undefined) => void): void {
     const shard = shardInfoOf(this.map, group);
-    if (shard === undefined) return complete(undefined);
+    if (shard === undefined || this.recovery.isFrozen) return complete(undefined);
     const request: Request = {
       spec: this.components.progressCommand,
       ...progressQueryOf(shard),
@@ -261,6 +267,7 @@ export class Node implements NodeApi {
    * leads and another replica could take over. The caller repeats the call until that is 0, or until it times out.
    */
   beginShutdown(): number {
+    if (this.recovery.isFrozen) return 0;
     const { hints, leadership } = this.components;
     if (!hints.eligibility.shuttingDown) {
       hints.eligibility.shuttingDown = true;

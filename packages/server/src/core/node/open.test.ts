@@ -38,6 +38,7 @@ function options(system: (name: string) => Uint8Array | undefined): { options: O
     levels: { marks: { least: LEVEL_1 } },
     raft: {},
     links: {},
+    disk: { readFile: () => undefined },
     bootstrapped: false,
   };
   return {

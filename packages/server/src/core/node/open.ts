@@ -7,6 +7,7 @@ import type { Keyspace } from "../storage/store/index.ts";
 import type { RecoveredGroup } from "../storage/wal/index.ts";
 import { Node } from "./node.ts";
 import type { NodeOptions } from "./options.ts";
+import { startRecovery, withForcedTerm } from "./recovery-start.ts";
 
 export interface OpenNodeOptions extends NodeOptions {
   /**
@@ -15,6 +16,8 @@ export interface OpenNodeOptions extends NodeOptions {
    */
   readonly bootstrapped: boolean;
 }
+
+type Logs = ReadonlyMap<GroupId, RecoveredGroup>;
 
 interface PlannedReplica {
   readonly group: GroupId;
@@ -41,11 +44,11 @@ export function openNode(
 ): void {
   const { map, self, store } = options;
   const removed = store.keyspaces.filter(({ group, replica }) => isRemoved(map, self.id, group, replica));
-  dropRemoved(options, removed, () => {
+  const open = (logs: Logs): void => {
     const missing = missingHere(options, new Set(removed.map(({ group }) => group)));
     const start = (): void => {
       try {
-        recover(new Node(options), options, ready);
+        recover(new Node(options), options, logs, ready);
       } catch (error) {
         failed(error);
       }
@@ -53,7 +56,8 @@ export function openNode(
     if (missing.length === 0) return start();
     // The write-ahead log does not record the creation of a replica, so the store must be flushed to SSTables first.
     createMissing(options, missing, () => store.flushToTables(start));
-  });
+  };
+  dropRemoved(options, removed, () => startRecovery(options, open));
 }
 
 /**
@@ -120,7 +124,7 @@ function createMissing(options: OpenNodeOptions, missing: readonly PlannedReplic
   options.store.createKeyspace(next.group, next.replica, next.rows(), () => createMissing(options, rest, done));
 }
 
-function recover(node: Node, options: OpenNodeOptions, ready: (node: Node) => void): void {
+function recover(node: Node, options: OpenNodeOptions, logs: Logs, ready: (node: Node) => void): void {
   const { log, store } = options;
   const { bootstrapBarrier, host } = node.components;
   let resets = 0;
@@ -129,7 +133,7 @@ function recover(node: Node, options: OpenNodeOptions, ready: (node: Node) => vo
     if (started && resets === 0) ready(node);
   };
   for (const keyspace of store.keyspaces) {
-    const recovered = log.recovered.get(keyspace.group);
+    const recovered = logs.get(keyspace.group);
     const applied = openApplied(keyspace, recovered, options.map);
     const plan = recoverGroup(keyspace.group, recovered, applied);
     if (plan.reset) {
@@ -139,7 +143,7 @@ function recover(node: Node, options: OpenNodeOptions, ready: (node: Node) => vo
         finish();
       });
     }
-    const start = groupStart(keyspace, applied, plan, options);
+    const start = withForcedTerm(keyspace, groupStart(keyspace, applied, plan, options));
     if (!options.bootstrapped && isUntouched(start)) bootstrapBarrier.wait(() => host.open(keyspace, start));
     else host.open(keyspace, start);
     const kept = keptAfter(keyspace);

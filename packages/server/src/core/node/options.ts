@@ -1,5 +1,5 @@
 import type { LargeRequestLimits } from "../base/index.ts";
-import type { Env, PeerLinks } from "../env/index.ts";
+import type { Disk, Env, PeerLinks } from "../env/index.ts";
 import type { AdmissionLimits } from "../execution/admission/index.ts";
 import type { CommandSpec } from "../execution/commands/index.ts";
 import type { ScriptEngine } from "../execution/scripting/index.ts";
@@ -20,6 +20,9 @@ export interface NodeOptions {
   readonly store: Store;
   readonly links: PeerLinks;
   readonly levels: DirectoryLevels;
+  readonly disk: Pick<Disk, "readFile" | "writeFile" | "removeFile">;
+  /** Closes the node in a later event, and opens a new one on the same data directory. */
+  readonly restart: () => void;
   /** The map that the node uses until its meta replica or a peer provides a newer one. */
   readonly map: ClusterMap;
   readonly commandOf: (opcode: number) => CommandSpec | undefined;

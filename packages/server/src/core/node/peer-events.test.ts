@@ -30,6 +30,7 @@ beforeEach(() => {
     env: { requestIteration: () => {}, monotonicMs: () => 0 },
     warnings: { log: () => (warned += 1) },
     raft: { step: take },
+    recovery: { intercepts: () => false },
     requests: { onForward: take, onReply: take },
     map: { receive: take, sendTo: take },
     replicas: new Map([[GROUP, replica]]),

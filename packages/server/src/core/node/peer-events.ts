@@ -14,6 +14,7 @@ import type { LocalMap } from "./local-map.ts";
 import type { MapChanges } from "./map-changes.ts";
 import type { MembershipController } from "./membership-controller.ts";
 import type { PeerQueries } from "./peer-queries.ts";
+import type { RecoveryAgent } from "./recovery-agent.ts";
 
 export interface PeerEventsDependencies {
   readonly env: Env;
@@ -27,6 +28,7 @@ export interface PeerEventsDependencies {
   readonly bootstrapBarrier: BootstrapBarrier;
   readonly mapChanges: MapChanges;
   readonly upgrade: Upgrade;
+  readonly recovery: Pick<RecoveryAgent, "isFrozen" | "intercepts">;
   readonly broadcast: Broadcast;
   readonly keyChanges: KeyChangeLinks;
   readonly members: MembershipController;
@@ -49,7 +51,7 @@ export class PeerEvents implements PeerLinksHandler {
   onMessage(from: NodeId, bytes: Uint8Array): void {
     const message = this.#decode(from, bytes);
     // Dispatch outside the `try` of `#decode`. An exception here is a fault of this node, not a malformed message.
-    if (message !== undefined) this.#dispatch(from, message);
+    if (message !== undefined && !this.#deps.recovery.intercepts(from, message)) this.#dispatch(from, message);
     const { requests, links, env } = this.#deps;
     // Hints arrive constantly and must not end quiescence, so any response to them is sent without an iteration.
     if (message?.tag === MessageTag.hints && requests.waiting + requests.forwarded === 0) links.flush();
@@ -57,6 +59,7 @@ export class PeerEvents implements PeerLinksHandler {
   }
 
   onUp(node: NodeId): void {
+    if (this.#deps.recovery.isFrozen) return;
     const { env, bootstrapBarrier, hints, leadership, replicas, requests, map, mapChanges } = this.#deps;
     bootstrapBarrier.onHandshake(node);
     hints.linkUp(node);
@@ -69,6 +72,7 @@ export class PeerEvents implements PeerLinksHandler {
 
   /** `refused` means that the peer's host refuses connections, so the peer's process has exited. */
   onDown(node: NodeId, refused: boolean): void {
+    if (this.#deps.recovery.isFrozen) return;
     const { env, hints, upgrade, requests, leadership } = this.#deps;
     hints.linkDown(node);
     this.#deps.busy.linkDown(node);

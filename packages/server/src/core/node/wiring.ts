@@ -29,6 +29,7 @@ import { PeerEvents } from "./peer-events.ts";
 import { PeerQueries } from "./peer-queries.ts";
 import type { PersistQueue } from "./persist.ts";
 import { RaftEventRouter } from "./raft-events.ts";
+import { RecoveryAgent } from "./recovery-agent.ts";
 import { ReplicaHost } from "./replica-host.ts";
 import { ReplicaReconciler } from "./replica-reconciler.ts";
 import { ReplicaScheduler } from "./replica-scheduler.ts";
@@ -52,6 +53,7 @@ export interface NodeComponents {
   readonly progressCommand: CommandSpec;
   readonly bootstrapBarrier: BootstrapBarrier;
   readonly upgrade: Upgrade;
+  readonly recovery: RecoveryAgent;
   readonly hints: LeaderHints;
   readonly leadership: Leadership;
   readonly busy: BusyNodes;
@@ -96,6 +98,7 @@ function sharedState(options: NodeOptions) {
     numbers,
     broadcast,
     keyChanges: new KeyChangeLinks({ self: self.id, env, links, map, replicas, warnings, numbers, broadcast }),
+    recovery: new RecoveryAgent(options, { map, links, replicas, persists }),
     traffic: new Traffic(options.trafficLimits),
     busy: new BusyNodes({ env, links, raft, map, replicas }, options.busyLimits),
     largeRequests: options.largeRequests ?? LARGE_REQUEST_LIMITS,

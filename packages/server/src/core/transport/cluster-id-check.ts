@@ -56,10 +56,9 @@ export class ClusterIdCheck {
     if (cluster === this.#first) {
       return { code: "SHERD_NODE_REMOVED", detail: `The initial ${who} was removed from the cluster or replaced.` };
     }
-    return {
-      code: "SHERD_PEER_OTHER_CLUSTER",
-      detail: `${who} belongs to cluster ${cluster}, not to cluster ${this.#current}.`,
-    };
+    // The nodes that a recovery has declared lost may have given the cluster an id that no survivor has learned.
+    const detail = `${who} belongs to cluster ${cluster}, not to cluster ${this.#current}.`;
+    return this.checkRemoved(sender) ?? { code: "SHERD_PEER_OTHER_CLUSTER", detail };
   }
 
   /**
@@ -69,6 +68,11 @@ export class ClusterIdCheck {
   checkRemoved({ id, name }: NodeInfo): Refused | undefined {
     if (!this.#former.has(id)) return undefined;
     return { code: "SHERD_NODE_REMOVED", detail: `Node ${name} (${id}) was removed from the cluster.` };
+  }
+
+  /** The verdicts of a removed node do not count, because it may have gone on with other removed nodes. */
+  isRemoved(node: NodeId): boolean {
+    return this.#former.has(node);
   }
 
   /**

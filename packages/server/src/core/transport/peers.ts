@@ -298,12 +298,10 @@ class PeerNetwork implements Peers, StreamOwner {
   #refuse(stream: PeerStream, code: ErrorCode, detail: string): void {
     this.#count.peerRefusals += 1;
     this.#logError(code, stream, detail);
-    stream.sendRefusal({
-      code,
-      cluster: this.#clusterIds.idToReplyWith(stream.heard),
-      node: this.#self.nodeId,
-      detail,
-    });
+    // A removed node stops only if the refusal names the cluster id that it has presented.
+    const presented = code === "SHERD_NODE_REMOVED" ? stream.heard : undefined;
+    const cluster = presented ?? this.#clusterIds.idToReplyWith(stream.heard);
+    stream.sendRefusal({ code, cluster, node: this.#self.nodeId, detail });
     this.#drop(stream, "failed");
   }
 
@@ -388,7 +386,8 @@ class PeerNetwork implements Peers, StreamOwner {
     if (again !== undefined && again.expected === undefined) this.#dialStream(again, undefined);
     if (cluster !== (stream.sentClusterId ?? this.#clusterIds.idToReplyWith(undefined))) return;
     const who = this.#registry.get(node)?.name ?? node;
-    if (FATAL_REFUSALS.has(code)) this.#shutDown(code, `Refused by ${who}: ${refusal.detail}`);
+    if (FATAL_REFUSALS.has(code) && !this.#clusterIds.isRemoved(node))
+      this.#shutDown(code, `Refused by ${who}: ${refusal.detail}`);
   }
 
   onGossip(_stream: PeerStream, nodes: readonly NodeInfo[]): void {

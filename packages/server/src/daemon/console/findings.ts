@@ -16,6 +16,7 @@ const PROBLEMS: Readonly<Record<string, readonly [Finding["severity"], string]>>
   "not-met": ["warning", "Start all nodes of the new cluster, and check that they reach each other's peer ports."],
   "map-unknown": ["warning", "Start the nodes that are down."],
   "no-leader": ["warning", "An election takes about a second. If this lasts, check the network between the nodes."],
+  recovering: ["critical", "If this lasts, run `sherd cluster recover` again."],
   "no-coordinator": ["notice", "This ends by itself once all nodes are running."],
   "replica-stopped": ["critical", "Read the node's diagnostic log, remove the cause, and restart the node."],
   "replica-damaged": [
@@ -59,7 +60,7 @@ function quorumFindings(status: ClusterStatus): Finding[] {
     findings.push({
       severity: "critical",
       text: `There is no quorum for ${describeGroups(lost, status)}, so requests to them fail.`,
-      advice: `${start} A majority of the replicas must be reachable. If only this node is cut off, open the console of another one.`,
+      advice: `${start} A majority of the replicas must be reachable. If only this node is cut off, open the console of another one. If the nodes are lost for good, see \`sherd cluster recover\`.`,
     });
   }
   if (electing.length > 0) {

@@ -51,6 +51,9 @@ export class OneNode {
       seeds: [],
       logger: pino({ level: "silent" }),
       budget: ROOMY_MEMORY_BUDGET,
+      restart: () => {
+        throw new Error("this node is never recovered");
+      },
       fatal: (error) => {
         throw error;
       },

@@ -57,15 +57,19 @@ export {
   slotField,
 } from "./entry.ts";
 export { InternalRequest, type JobServices, type LeaderJob } from "./feature.ts";
-export { DecisionFeature, type Decisions } from "./features/decisions.ts";
+export { DecisionFeature, type Decisions, RECOVERIES_MAX } from "./features/decisions.ts";
 export { ParticipantFeature } from "./features/participant.ts";
 export { encodeLeases } from "./features/read-leases.ts";
+export { RecoveryFeature } from "./features/recovery.ts";
 export { SlotMoveFeature } from "./features/slot-moves.ts";
+export { forcedTermOf, makeOnlyVoter } from "./forced-term.ts";
 export {
   ANNOUNCE,
   CLIENT_SESSION_CLOSE,
   CLIENT_SESSION_OPEN,
   DECIDE,
+  DESCRIBE_SHARD,
+  END_RECOVERY,
   FETCH,
   FINISH,
   FLUSH,
@@ -78,6 +82,7 @@ export {
   PREPARE,
   PREPARE_GROWING,
   RAISE_LEVEL,
+  REASSIGN_SLOTS,
   REFUSE,
   RELEASE_REPLY,
   SEAL,
@@ -137,6 +142,7 @@ export {
   versionOffsetOfEpoch,
 } from "./moves/format.ts";
 export { SLOTS_ROW, SlotOwnership } from "./moves/ownership.ts";
+export * from "./moves/recovery-format.ts";
 export { SEAL_CODEC } from "./moves/seal.ts";
 export { RANDOM_BASE_MIN, sessionIdOfBase } from "./moves/session-merge.ts";
 export { decodeSlotStats, encodeSlotStats, type SlotStats } from "./moves/slot-stats.ts";
@@ -175,6 +181,6 @@ export {
 export * from "./two-phase/fetch-format.ts";
 export { HeldBatch } from "./two-phase/held-batch.ts";
 export * from "./two-phase/operations.ts";
-export { type BatchId, compareBatchIds, type SlotKey } from "./two-phase/wire.ts";
+export { type BatchId, compareBatchIds, NO_BATCH, type SlotKey } from "./two-phase/wire.ts";
 export { type DatabaseKeys, type ReplySink, type ShardLimits, type StateMachine } from "./types.ts";
 export { keptAfter, putVoteOnlyRows, VoteOnlyStateMachine } from "./vote-only-state-machine.ts";

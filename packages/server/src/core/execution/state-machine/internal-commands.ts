@@ -55,6 +55,9 @@ export const IMPORT_ROWS_GROWING: CommandSpec = {
 export const SEAL: CommandSpec = internal("slots.seal", Opcode.seal, 0, 3);
 export const SET_LEASES: CommandSpec = internal("leases.set", Opcode.leases, 0, 3);
 export const SNAPSHOT: CommandSpec = internal("snapshot.step", Opcode.snapshot, 0, 3);
+export const DESCRIBE_SHARD: CommandSpec = internal("recovery.describe", Opcode.describe, 0, 3);
+export const REASSIGN_SLOTS: CommandSpec = internal("recovery.reassign", Opcode.reassign, 0, 3);
+export const END_RECOVERY: CommandSpec = internal("recovery.end", Opcode.endRecovery, 0, 3);
 export const FETCH: CommandSpec = { ...LOCK, name: "batch.fetch", opcode: Opcode.fetch, flags: ["readonly"] };
 
 /** The argument of EXPIRE_FIELDS that follows the key. */
@@ -108,6 +111,9 @@ const TRAITS: Readonly<Record<ShardOperation, OperationTraits>> = {
   importRows: withArguments(2, IMPORT_ROWS),
   importRowsGrowing: withArguments(2, IMPORT_ROWS_GROWING),
   snapshot: withArguments(1, SNAPSHOT),
+  describe: withArguments(1, DESCRIBE_SHARD),
+  reassign: withArguments(1, REASSIGN_SLOTS),
+  endRecovery: LEADER_ONLY,
   seal: LEADER_ONLY,
   leases: LEADER_ONLY,
   decide: LEADER_ONLY,

@@ -61,6 +61,12 @@ export const ShardOpcode = {
   importRowsGrowing: 0xff37,
   /** Makes an empty shard refuse imports so that it can be removed, or lets it accept them again. */
   seal: 0xff39,
+  /** Replies with the shard's prepared batch and its slots, for the repair after a lost quorum. */
+  describe: 0xff60,
+  /** Replaces the shard's slots in that repair. */
+  reassign: 0xff61,
+  /** Records the end of that repair. Only the coordinator's group has this operation in its log. */
+  endRecovery: 0xff62,
   /** Allows or forbids read leases. */
   leases: 0xff50,
   /** Locks the shard and has its replicas pin their rows for a cluster snapshot, or renews or releases the pins. */
@@ -115,7 +121,9 @@ export const isClientCommand = (opcode: number): boolean => opcode < FIRST_INTER
 export const isFromCoordinator = (opcode: number): boolean =>
   (opcode >= Opcode.lock && opcode <= Opcode.importRowsGrowing) ||
   opcode === Opcode.exportRows ||
-  opcode === Opcode.snapshot;
+  opcode === Opcode.snapshot ||
+  opcode === Opcode.describe ||
+  opcode === Opcode.reassign;
 
 /**
  * Whether the opcode is a read that lists or counts the keys of a range of slots. A shard refuses such a read if it

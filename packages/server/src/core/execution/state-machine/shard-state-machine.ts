@@ -31,6 +31,7 @@ import { formatLevelFeature } from "./features/format-level.ts";
 import { pageGcFeature } from "./features/page-gc.ts";
 import { ParticipantFeature } from "./features/participant.ts";
 import { ReadLeaseFeature } from "./features/read-leases.ts";
+import { RecoveryFeature } from "./features/recovery.ts";
 import { SessionFeature } from "./features/sessions.ts";
 import { SlotMoveFeature } from "./features/slot-moves.ts";
 import { StagingFeature } from "./features/staging.ts";
@@ -102,6 +103,7 @@ function featuresOf(state: CommandState, limits: ShardLimits): Features {
     participant,
     snapshots,
     decisions,
+    new RecoveryFeature(state, moves.seal),
     scripts,
     functions,
   ] as const;

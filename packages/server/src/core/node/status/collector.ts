@@ -41,6 +41,7 @@ interface CollectorDependencies {
   readonly replicas: ReadonlyMap<GroupId, Replica>;
   readonly hints: LeaderHints;
   readonly upgrade: Upgrade;
+  readonly recovery: { readonly refusal: { readonly text: string } | undefined };
   readonly requests: Requests;
   readonly bootstrapBarrier: BootstrapBarrier;
   readonly host: ReplicaHost;
@@ -106,6 +107,7 @@ export class StatusCollector {
       map: map.current,
       mapIsCurrent: map.isCurrent,
       levels: upgrade.levels,
+      recovering: this.#deps.recovery.refusal?.text,
       shuttingDown: hints.eligibility.shuttingDown,
       bootstrapWaitsFor: this.#deps.bootstrapBarrier.missingNodes,
       peers: peers.map(({ id, name }) => ({ node: id, name, up: hints.isUp(id) })),

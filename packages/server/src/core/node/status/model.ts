@@ -32,6 +32,8 @@ export interface NodeObservations {
   readonly mapIsCurrent: boolean;
   readonly levels: NodeLevels;
   readonly shuttingDown: boolean;
+  /** Why the node refuses clients during the recovery from a lost quorum. */
+  readonly recovering?: string | undefined;
   /** The nodes that new replicas are waiting for. See `BootstrapBarrier`. */
   readonly bootstrapWaitsFor: readonly NodeId[];
   /** All other nodes in the map. */
@@ -163,6 +165,7 @@ export interface Problem {
   readonly kind:
     | "stopping"
     | "not-met"
+    | "recovering"
     | "map-unknown"
     | "no-leader"
     | "no-coordinator"

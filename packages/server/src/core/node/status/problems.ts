@@ -30,6 +30,7 @@ export function findProblems(node: NodeObservations): Problem[] {
 
   if (node.shuttingDown)
     add("stopping", true, "the node is shutting down and is transferring leadership to other nodes");
+  if (node.recovering !== undefined) add("recovering", true, node.recovering);
   if (node.bootstrapWaitsFor.length > 0) {
     const names = node.bootstrapWaitsFor.map((id) => node.map.nodes.get(id)?.name ?? id);
     add("not-met", true, `new replicas are waiting for a first connection to ${listed(names)}`);

@@ -103,6 +103,18 @@ export class MembershipDraft {
     this.set({ removed: [...this.#membership.removed, replica].slice(-REMOVED_REPLICAS_MAX) });
   }
 
+  /** Drops all replicas of a group that has lost its quorum, without a record of their removal. */
+  clear(group: GroupId): void {
+    this.#placements.set(group, []);
+    this.#changed = true;
+  }
+
+  /** Lists an existing replica again, even if it was due to be deleted. */
+  restore(group: GroupId, member: ReplicaInfo): void {
+    this.#placements.set(group, [...this.replicasOf(group), member]);
+    this.set({ removed: this.#membership.removed.filter((replica) => replica !== member.replica) });
+  }
+
   /** Makes the replica the preferred leader of its group. */
   prefer(group: GroupId, replica: ReplicaId): void {
     const replicas = this.replicasOf(group);
@@ -115,7 +127,13 @@ export class MembershipDraft {
   forget(node: NodeId): void {
     this.#nodes.delete(node);
     this.leave(node, undefined);
-    this.set({ former: [...this.#membership.former, node].slice(-FORMER_NODES_MAX) });
+    this.refuse(node);
+  }
+
+  /** Makes all nodes refuse this one from now on. */
+  refuse(node: NodeId): void {
+    const others = this.#membership.former.filter((other) => other !== node);
+    this.set({ former: [...others, node].slice(-FORMER_NODES_MAX) });
   }
 
   get map(): ClusterMap {

@@ -32,6 +32,7 @@ export {
   mayTakePlannedId,
   wipedNodesMax,
 } from "./join.ts";
+export { fromJson } from "./json.ts";
 export { firstLayoutOf, joinRanges, layoutOf } from "./layout.ts";
 export { announceNode, changeUsers, decodeMap, emptyMap, encodeMap, usersVersion } from "./map.ts";
 export { decodeMapEdit, EDIT_MAP, editMap, encodeMapEdit, type MapEdit, placeNewShard } from "./map-edit.ts";

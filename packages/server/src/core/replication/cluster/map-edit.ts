@@ -5,6 +5,7 @@ import { fromJson } from "./json.ts";
 import { areAssignments, withMovedSlots } from "./layout.ts";
 import { allShardsOf, lastGroupOf, membershipOf, placementsOf } from "./membership.ts";
 import { zonePeersOf } from "./placement.ts";
+import { isRecoveryProgress, type RecoveryProgress, withRecoveryProgress } from "./recovery-progress.ts";
 import { areSettings, type ClusterSettings } from "./settings.ts";
 import { type ClusterMap, type OwnedSlots, type ReshardPlan, type ShardInfo, type SlotAssignment } from "./types.ts";
 
@@ -24,6 +25,8 @@ export interface MapEdit {
   readonly expected?: number;
   /** Records handovers. An edit with nothing else needs no `expected`, because epochs order them. */
   readonly moved?: readonly OwnedSlots[];
+  /** Records the progress of the running recovery with this number. An edit with this does nothing else. */
+  readonly recovery?: RecoveryProgress;
   /** Replaces the order to move slots, or removes it. */
   readonly reshard?: ReshardPlan | null;
   /** Adds a shard without slots, which gets the next group id and new replica ids. */
@@ -90,6 +93,7 @@ export const placeNewShard = (map: ClusterMap, isUp: (node: NodeId) => boolean):
 /** Returns the edited map, or the same map if the edit was based on another version or does not fit this one. */
 export function editMap(map: ClusterMap, edit: MapEdit, version: number): ClusterMap {
   const { expected, newShard, newShards = [], settings, moved, reshard, lastBackupAtMs } = edit;
+  if (edit.recovery !== undefined) return withRecoveryProgress(map, edit.recovery, version);
   if (moved !== undefined) {
     const changed = mayOwnSlots(map, moved) ? withMovedSlots(map, moved) : map;
     return changed === map ? map : { ...changed, version };
@@ -164,6 +168,7 @@ export function decodeMapEdit(bytes: Uint8Array): MapEdit | undefined {
     reshard,
     lastBackupAtMs = 0,
   } = plain as Partial<Record<keyof MapEdit, unknown>>;
+  if ("recovery" in plain) return isRecoveryProgress(plain.recovery) ? { recovery: plain.recovery } : undefined;
   if (moved !== undefined) {
     const areValid = areAssignments(moved) && (moved as OwnedSlots[]).every(({ epoch }) => Number.isSafeInteger(epoch));
     return areValid ? { moved: moved as OwnedSlots[] } : undefined;

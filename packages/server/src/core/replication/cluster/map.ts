@@ -35,6 +35,7 @@ export function encodeMap(map: ClusterMap): Uint8Array {
       firstLayout: map.firstLayout,
       reshard: map.reshard,
       lastRemoval: map.lastRemoval,
+      recovery: map.recovery,
       coordinator: map.coordinator,
       settings: map.settings,
       lastBackupAtMs: map.lastBackupAtMs,
@@ -88,6 +89,7 @@ export function decodeMap(bytes: Uint8Array, where: string): ClusterMap {
       reshard,
       lastRemoval: plain.lastRemoval,
       lastBackupAtMs: plain.lastBackupAtMs,
+      recovery: plain.recovery,
     }),
   };
 }

@@ -74,6 +74,8 @@ export function undrainNode(draft: MembershipDraft, name: string): string | unde
   const leaving = draft.membership.leaving.find((one) => one.node === node.id);
   if (leaving?.why === "removed")
     return `${name} is being removed: wait until the removal is complete, then let it join again`;
+  if (draft.membership.former.includes(node.id))
+    return `the cluster was recovered without ${name}: start it with an empty directory`;
   if (leaving !== undefined) draft.leave(node.id, undefined);
   return undefined;
 }

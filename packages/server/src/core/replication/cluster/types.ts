@@ -150,6 +150,25 @@ export interface Membership {
   readonly tokens: readonly JoinToken[];
 }
 
+/** The latest recovery from a lost quorum (docs/inside/recovery.md). */
+export interface Recovery {
+  /** Recoveries are counted from 1. */
+  readonly number: number;
+  /** The version of the map that decided it. */
+  readonly version: number;
+  /** The groups that have lost their quorum continue in this term. */
+  readonly term: number;
+  readonly lost: readonly NodeId[];
+  /** The surviving replicas that become the only voters of their groups. */
+  readonly forced: readonly ReplicaId[];
+  /** The first replicas of the groups that start anew. */
+  readonly recreated: readonly ReplicaId[];
+  /** Nodes refuse clients until the coordinator has made the shards agree. */
+  readonly isRunning: boolean;
+  /** The slots of which no complete copy has survived. */
+  readonly emptied: readonly SlotRange[];
+}
+
 /** The cluster map. It is immutable: a change produces a new map with a higher version. */
 export interface ClusterMap {
   readonly clusterId: ClusterId;
@@ -173,6 +192,7 @@ export interface ClusterMap {
   readonly lastBackupAtMs?: number | undefined;
   /** Undefined until a shard has been removed. */
   readonly lastRemoval?: ShardRemoval | undefined;
+  readonly recovery?: Recovery | undefined;
   /** Stays the same object until the users change. Undefined if no user was ever configured. */
   readonly users?: UserList | undefined;
   /** Undefined until the first membership change. */

@@ -3,10 +3,11 @@ import { isClientCommand, REFUSE, SNAPSHOT_OPEN } from "../../execution/state-ma
 import { coordinatorOf } from "../cluster/index.ts";
 import type { Request } from "../replica/index.ts";
 import { BatchLoop } from "./batch-loop.ts";
+import { Repair } from "./repair.ts";
 import { type TransferProgress } from "./transfer.ts";
 import type { CoordinatorCounts, CoordinatorDependencies } from "./types.ts";
 
-/** Runs a `BatchLoop` for as long as this node leads the coordinator's group. */
+/** Runs a `BatchLoop` for as long as this node leads the coordinator's group, or a `Repair` during a recovery. */
 export class Coordinator {
   readonly counts: CoordinatorCounts = {
     requests: 0,
@@ -20,6 +21,7 @@ export class Coordinator {
   };
   readonly #deps: CoordinatorDependencies;
   #loop: BatchLoop | undefined;
+  #repair: Repair | undefined;
 
   constructor(deps: CoordinatorDependencies) {
     this.#deps = deps;
@@ -52,6 +54,7 @@ export class Coordinator {
 
   /** Must be called when a replica's role or term has changed, before its waiting requests are routed again. */
   checkLeadership(): void {
+    if (this.#repair !== undefined && !isCurrent(this.#repair)) this.#repair = undefined;
     const loop = this.#loop;
     if (loop === undefined || isCurrent(loop)) return;
     this.#loop = undefined;
@@ -63,6 +66,7 @@ export class Coordinator {
     this.checkLeadership();
     if (this.#loop === undefined) this.#startIfLeading();
     this.#loop?.step();
+    this.#repair?.step();
   }
 
   tick(): void {
@@ -77,9 +81,15 @@ export class Coordinator {
     if (replica?.leads !== true) return;
     const { applied, decisions } = replica.stateMachine;
     if (applied.term !== replica.term || decisions === undefined) return;
+    const { recovery } = map.current;
+    if (recovery?.isRunning === true) {
+      this.#repair ??= new Repair(this.#deps, replica, decisions, recovery.number);
+      return;
+    }
+    this.#repair = undefined;
     this.#loop = new BatchLoop(this.#deps, this.counts, replica, decisions);
     this.#deps.requests().retry(replica.group);
   }
 }
 
-const isCurrent = ({ replica, term }: BatchLoop): boolean => replica.leads && replica.term === term;
+const isCurrent = ({ replica, term }: BatchLoop | Repair): boolean => replica.leads && replica.term === term;

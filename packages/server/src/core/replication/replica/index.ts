@@ -18,6 +18,7 @@
  * does that for all of its replicas.
  */
 
+export { readAllKeys } from "./all-keys.ts";
 export type { HotKey } from "./hot-keys.ts";
 export { MOVE_LIMITS, type MoveLimits } from "./move-limits.ts";
 export { PinnedSnapshots } from "./pinned-snapshots.ts";

@@ -6,5 +6,8 @@ import { type ClusterMap, coordinatorOf } from "../cluster/index.ts";
 export function noLeaderError(map: ClusterMap, group: GroupId): ErrorReply {
   const role = group === coordinatorOf(map) ? ", the coordinator" : "";
   const name = group === META_GROUP ? "the meta group" : `shard ${group}${role}`;
-  return errorReply("CLUSTERDOWN", `The shard has no leader (${name}); see sherd status`);
+  return errorReply(
+    "CLUSTERDOWN",
+    `The shard has no leader (${name}); see sherd status, or sherd cluster recover if its quorum is lost for good`,
+  );
 }

@@ -301,7 +301,7 @@ test("a request that times out for lack of capacity reports that, and not a miss
   router.tick();
   expect(texts).toEqual([
     "The shard's leader has too much to do",
-    "The shard has no leader (shard 1); see sherd status",
+    "The shard has no leader (shard 1); see sherd status, or sherd cluster recover if its quorum is lost for good",
   ]);
 });
 

@@ -21,6 +21,7 @@ import { infoHandlers } from "./info.ts";
 import { latencyHandlers } from "./latency.ts";
 import { memoryHandlers } from "./memory.ts";
 import { operationsHandlers } from "./operations.ts";
+import { recoverHandlers } from "./recover.ts";
 import { reshardHandlers } from "./reshard.ts";
 import { sentinelHandlers } from "./sentinel.ts";
 import type { AdminSources, Caller } from "./sources.ts";
@@ -40,6 +41,7 @@ export const adminHandlers = (sources: AdminSources): NodeHandlers<Caller> => ({
   ...latencyHandlers(sources),
   ...memoryHandlers(sources),
   ...operationsHandlers(sources),
+  ...recoverHandlers(sources.node),
   ...reshardHandlers(sources.node),
   ...sentinelHandlers(sources),
 });

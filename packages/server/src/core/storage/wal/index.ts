@@ -17,4 +17,5 @@
  * The WAL does not interpret entries, know Raft roles, commit anything, cache written entries, or retry a failed write.
  */
 export { openLog } from "./log.ts";
+export { type ReadOnlyLog, readLog } from "./read-only.ts";
 export * from "./types.ts";

@@ -54,8 +54,7 @@ export interface Recovery {
  */
 export function recover(env: Env, disk: Disk, directory: string, segmentBytes: number): Recovery {
   disk.makeDirectory(directory);
-  const files = new SegmentFiles(env, disk, directory);
-  const recovered = files.segments.length === 0 ? emptyLog(files) : new Replay(env, disk, files.segments).run();
+  const { files, recovered } = scan(env, disk, directory);
   if (files.corruptPath !== undefined) {
     env.log("warn", "a segment file has an unreadable header; no segment is missing, so the file is recycled", {
       file: files.corruptPath,
@@ -75,7 +74,18 @@ export function recover(env: Env, disk: Disk, directory: string, segmentBytes: n
   return { ...recovered, live, free, nextFile: files.nextFile };
 }
 
-function emptyLog(files: SegmentFiles): Pick<Recovery, "groups" | "firstLive" | "location" | "created"> {
+type Scanned = Pick<Recovery, "groups" | "firstLive" | "location" | "created">;
+
+/** The part of `recover` that only reads. */
+export function scan(env: Env, disk: Disk, directory: string): { files: SegmentFiles; recovered: Scanned } {
+  const files = new SegmentFiles(env, disk, directory);
+  return {
+    files,
+    recovered: files.segments.length === 0 ? emptyLog(files) : new Replay(env, disk, files.segments).run(),
+  };
+}
+
+function emptyLog(files: SegmentFiles): Scanned {
   if (files.corruptPath !== undefined) {
     throw new SherdError("SHERD_LOG_DAMAGED", `${files.corruptPath} at offset 0: the segment header cannot be read.`);
   }

@@ -3,18 +3,26 @@ import { FIRST_COORDINATOR_VALUE_ID } from "../../../storage/btree/index.ts";
 import { errorReply, OK, type Reply } from "../../commands/index.ts";
 import type { CommandOrigin } from "../entry.ts";
 import type { ShardFeature, ShardState, SystemRowWriter } from "../feature.ts";
+import { RECOVERY_NUMBER_CODEC } from "../moves/recovery-format.ts";
 import { withDecoded } from "../two-phase/handler.ts";
 import { DECISION_CODEC, type Decision } from "../two-phase/operations.ts";
 import { type BatchId, compareBatchIds, NO_BATCH, readBatchId, writeBatchId } from "../two-phase/wire.ts";
 import type { SessionFeature } from "./sessions.ts";
 
 const ROW = "decisions";
+const RECOVERED_ROW = "recovered";
+/** After each recovery, new values get their ids from a fresh range of this size. */
+const VALUE_IDS_PER_RECOVERY: number = 2 ** 40;
+/** The coordinator's value ids have room for this many such ranges. */
+export const RECOVERIES_MAX = 100;
 const OTHER_TERM = errorReply("CONFLICT", "the batch belongs to a former leader of the coordinator's group");
 
 /** What the coordinator reads of its own group's state. */
 export interface Decisions {
   /** No committed batch has used this value id or a higher one. */
   readonly nextValueId: number;
+  /** The number of the last recovery from a lost quorum whose repair is complete. */
+  readonly recoveries: number;
   /** The last committed batch in which the shard took part. */
   lastCommitOf(group: GroupId): BatchId;
   /**
@@ -28,7 +36,8 @@ export interface Decisions {
  * The commit records of the coordinator's group. A shard cannot prepare a batch before it has finished the previous
  * one, so one record for each shard is enough, and none has to be deleted.
  */
-export class DecisionFeature implements ShardFeature<"decide">, Decisions {
+export class DecisionFeature implements ShardFeature<"decide" | "endRecovery">, Decisions {
+  recoveries = 0;
   nextValueId: number = FIRST_COORDINATOR_VALUE_ID;
   readonly #state: ShardState;
   readonly #sessions: SessionFeature;
@@ -39,6 +48,8 @@ export class DecisionFeature implements ShardFeature<"decide">, Decisions {
   constructor(state: ShardState, sessions: SessionFeature) {
     this.#state = state;
     this.#sessions = sessions;
+    const recovered = state.keyspace.system(RECOVERED_ROW);
+    if (recovered !== undefined) this.recoveries = RECOVERY_NUMBER_CODEC.decode(recovered);
     const row = state.keyspace.system(ROW);
     if (row === undefined) return;
     const input = new ByteReader(row);
@@ -47,7 +58,9 @@ export class DecisionFeature implements ShardFeature<"decide">, Decisions {
     while (input.remaining > 0) this.#lastCommits.set(input.u32() as GroupId, readBatchId(input));
   }
 
-  readonly operations: ShardFeature<"decide">["operations"] = {
+  readonly operations: ShardFeature<"decide" | "endRecovery">["operations"] = {
+    endRecovery: ({ args }) =>
+      withDecoded(RECOVERY_NUMBER_CODEC, args[0] as Uint8Array, (number) => this.endRecovery(number)),
     decide: ({ args }) => withDecoded(DECISION_CODEC, args[0] as Uint8Array, (decision) => this.decide(decision)),
   };
 
@@ -72,6 +85,15 @@ export class DecisionFeature implements ShardFeature<"decide">, Decisions {
     return OK;
   }
 
+  /** Commit records may have been lost, so the shards may have values with ids above `nextValueId`. */
+  endRecovery(number: number): Reply {
+    if (number <= this.recoveries) return OK;
+    this.recoveries = number;
+    this.nextValueId = Math.max(this.nextValueId, FIRST_COORDINATOR_VALUE_ID + number * VALUE_IDS_PER_RECOVERY);
+    this.#isDirty = true;
+    return OK;
+  }
+
   save({ put }: SystemRowWriter): void {
     if (!this.#isDirty) return;
     this.#isDirty = false;
@@ -83,5 +105,6 @@ export class DecisionFeature implements ShardFeature<"decide">, Decisions {
       writeBatchId(out, batch);
     }
     put(ROW, out.copy());
+    if (this.recoveries > 0) put(RECOVERED_ROW, RECOVERY_NUMBER_CODEC.encode(this.recoveries));
   }
 }

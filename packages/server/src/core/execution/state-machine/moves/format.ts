@@ -36,12 +36,12 @@ export function readRange(input: ByteReader): SlotRange {
   return { from, to };
 }
 
-function writeOwnedRange(out: ByteWriter, range: OwnedRange): void {
+export function writeOwnedRange(out: ByteWriter, range: OwnedRange): void {
   writeRange(out, range);
   for (const number of [range.epoch, ...range.seeds]) out.u32(number);
 }
 
-const readOwnedRange = (input: ByteReader): OwnedRange => ({
+export const readOwnedRange = (input: ByteReader): OwnedRange => ({
   ...readRange(input),
   epoch: input.u32(),
   seeds: [input.u32(), input.u32()],

@@ -1,6 +1,24 @@
 import { ByteReader, ByteWriter, hashSlotOf, SLOT_COUNT, type Slot, type SlotRange } from "../../../base/index.ts";
-import { type BatchId, NO_BATCH, readBatchId, readFlag, writeBatchId, writeFlag } from "../two-phase/wire.ts";
-import { type OwnedRange, readRange, readSlotReport, type SlotReport, writeRange, writeSlotReport } from "./format.ts";
+import {
+  type BatchId,
+  NO_BATCH,
+  readBatchId,
+  readFlag,
+  readList,
+  writeBatchId,
+  writeFlag,
+  writeList,
+} from "../two-phase/wire.ts";
+import {
+  type OwnedRange,
+  readOwnedRange,
+  readRange,
+  readSlotReport,
+  type SlotReport,
+  writeOwnedRange,
+  writeRange,
+  writeSlotReport,
+} from "./format.ts";
 
 export const SLOTS_ROW = "slots";
 
@@ -25,6 +43,17 @@ function runsOf<State>(stateOf: (slot: number) => State | undefined): (SlotRange
   return runs;
 }
 
+/** The parts of the ranges that lie within the bounds. */
+const within = (ranges: readonly OwnedRange[], { from, to }: SlotRange): OwnedRange[] =>
+  ranges
+    .map((range) => ({ ...range, from: Math.max(from, range.from), to: Math.min(to, range.to) }))
+    .filter((range) => range.from <= range.to);
+
+const outside = (ranges: readonly OwnedRange[], { from, to }: SlotRange): OwnedRange[] => [
+  ...within(ranges, { from: 0, to: from - 1 }),
+  ...within(ranges, { from: to + 1, to: SLOT_COUNT - 1 }),
+];
+
 /**
  * The slots that a shard owns. This is replicated state, so a command is refused at the same log position on every
  * replica, whatever their nodes' maps say. Until a shard first takes part in a move it stores nothing here and owns the
@@ -34,6 +63,10 @@ export class SlotOwnership {
   /** The latest transfer that has begun here, and its state until it ends or is cancelled. */
   transfer: BatchId = NO_BATCH;
   import: Import | undefined;
+  /** The slots that the shard has given away, until their cleanup deletes the first row. A recovery may give them back. */
+  released: readonly OwnedRange[] = [];
+  /** The slots that a recovery has given to the shard while it had incomplete rows of them. It owns them after their cleanup. */
+  #awaited: readonly OwnedRange[] = [];
   readonly #ownsAtFirst: (slot: Slot) => boolean;
   readonly #firstSeeds: () => readonly [number, number];
   /** Slots with the same history share one object, whose bounds mean nothing. */
@@ -57,6 +90,19 @@ export class SlotOwnership {
     this.#slots = tableOf(this.#report);
     this.transfer = readBatchId(input);
     if (readFlag(input)) this.import = { range: readRange(input), chunks: input.u64() };
+    this.released = readList(input, readOwnedRange);
+    this.#awaited = readList(input, readOwnedRange);
+  }
+
+  /** Writes the row of a shard that owns no slots, whatever the first assignment says. */
+  static writeEmpty(put: (name: string, bytes: Uint8Array) => void): void {
+    const ownership = new SlotOwnership(
+      () => undefined,
+      () => false,
+      () => [0, 0],
+    );
+    ownership.reassign([]);
+    ownership.writeChanges(put);
   }
 
   /** The shard has taken part in a move, so it may have rows that its key counts do not show. */
@@ -101,10 +147,8 @@ export class SlotOwnership {
   }
 
   /** The owned parts of a range. */
-  ownedIn({ from, to }: SlotRange): OwnedRange[] {
-    return this.report.owned
-      .filter((range) => range.from <= to && range.to >= from)
-      .map((range) => ({ ...range, from: Math.max(from, range.from), to: Math.min(to, range.to) }));
+  ownedIn(range: SlotRange): OwnedRange[] {
+    return within(this.report.owned, range);
   }
 
   hasForeignRowsIn({ from, to }: SlotRange): boolean {
@@ -119,6 +163,7 @@ export class SlotOwnership {
 
   countChunk(progress: Import): void {
     progress.chunks += 1;
+    this.released = outside(this.released, progress.range);
     this.#isDirty = true;
   }
 
@@ -132,23 +177,46 @@ export class SlotOwnership {
   endCleanup(range: SlotRange): void {
     this.import = undefined;
     this.#set(range, undefined);
+    this.acquire(within(this.#awaited, range));
+    this.#awaited = outside(this.#awaited, range);
   }
 
   release(range: SlotRange): void {
+    this.released = [...this.released, ...this.ownedIn(range)];
     this.#set(range, "foreign");
   }
 
   acquire(ranges: readonly OwnedRange[]): void {
     this.import = undefined;
-    for (const range of ranges) this.#set(range, range);
+    for (const range of ranges) {
+      this.#set(range, range);
+      this.released = outside(this.released, range);
+    }
+  }
+
+  /** Replaces the slots after a lost quorum. The rows of an unfinished import or cleanup must be deleted before a slot is served. */
+  reassign(owned: readonly OwnedRange[]): void {
+    for (const range of this.report.owned) this.release(range);
+    const { foreign } = this.report;
+    this.#awaited = this.released.reduce(
+      (left, complete) => outside(left, complete),
+      foreign.flatMap((range) => within(owned, range)),
+    );
+    this.acquire(this.#awaited.reduce((left, awaited) => outside(left, awaited), owned));
+    this.#change();
   }
 
   #set({ from, to }: SlotRange, state: SlotState): void {
+    this.#change().fill(state, from, to + 1);
+  }
+
+  /** Begins a new version, and returns the table to edit. */
+  #change(): SlotState[] {
     this.#slots ??= tableOf(this.report);
-    this.#slots.fill(state, from, to + 1);
     this.#version += 1;
     this.#report = undefined;
     this.#isDirty = true;
+    return this.#slots;
   }
 
   writeChanges(put: (name: string, bytes: Uint8Array) => void): void {
@@ -162,6 +230,8 @@ export class SlotOwnership {
       writeRange(out, this.import.range);
       out.u64(this.import.chunks);
     }
+    writeList(out, this.released, writeOwnedRange);
+    writeList(out, this.#awaited, writeOwnedRange);
     put(SLOTS_ROW, out.copy());
   }
 }

@@ -9,7 +9,7 @@ const NOT_AUTHENTICATED = errorReply("NOAUTH", "Authentication required.");
 const WRONG_PASSWORD = errorReply("WRONGPASS", "invalid username-password pair or user is disabled.");
 export const LOADING: ErrorReply = errorReply(
   "LOADING",
-  "the node has not loaded the ACL users since it started, so it cannot check this client. Try again, or use another node",
+  "the node has not loaded the ACL users since it started, so it cannot check this client. Try again, or use another node. If a majority of the nodes is lost for good, see `sherd cluster recover`",
 );
 /** Builds the reply for an EXEC that is itself rejected. The transaction is discarded, whatever the reason. */
 export const discardedBecauseOf = ({ kind, text }: ErrorReply): ErrorReply =>
@@ -24,6 +24,9 @@ export const MULTI_WHILE_LOADING: ErrorReply = discardedBecauseOf(
 );
 const FRAMES_TRANSACTION: ReadonlySet<string> = new Set(["multi", "exec", "discard"]);
 
+const isRecoveryStep = (spec: CommandSpec | undefined, [first]: readonly Uint8Array[]): boolean =>
+  spec?.name === "cluster" && first !== undefined && findSubcommand(spec, first)?.name === "cluster|recover";
+
 /** Returns an error if the client may not run the command. An ACL denial also aborts the client's transaction. */
 export function refusalOf(
   client: Client,
@@ -31,7 +34,8 @@ export function refusalOf(
   spec: CommandSpec | undefined,
   args: readonly Uint8Array[],
 ): ErrorReply | undefined {
-  const { user } = client;
+  // Without a quorum the users are never loaded, so the last known ones decide who may recover the cluster.
+  const user = client.user ?? (isRecoveryStep(spec, args) ? shared.access.lastInitial : undefined);
   if (user === undefined) {
     if (spec !== undefined && isAlwaysAllowed(spec)) return undefined;
     if (!shared.access.mayBeOpen) return NOT_AUTHENTICATED;

@@ -372,6 +372,8 @@ export class FakeNode implements NodeApi {
     complete(OK);
   }
 
+  readonly recovery = undefined as never;
+
   finishUpgrade(without: readonly string[]): string | undefined {
     this.finished.push(without);
     return this.unfinished;

@@ -1,0 +1,134 @@
+import { index, SherdError, slot as toSlot } from "../../core/base/index.ts";
+import { type CommandSpec, commandByOpcode, type Reply } from "../../core/execution/commands/index.ts";
+import type { ScriptDependencies } from "../../core/execution/scripting/index.ts";
+import {
+  type BatchId,
+  DESCRIBE_SHARD,
+  EntryEncoder,
+  FINISH,
+  FINISH_CODEC,
+  type ReplySink,
+  SHARD_DESCRIPTION_CODEC,
+  type ShardDescription,
+  ShardStateMachine,
+} from "../../core/execution/state-machine/index.ts";
+import { type Entry, EntryKind } from "../../core/raft/index.ts";
+import { readAllKeys } from "../../core/replication/replica/index.ts";
+import type { FoundKey, Pins } from "../../core/storage/store/index.ts";
+import type { StoppedReplica } from "./stopped-node.ts";
+
+/** The entries that are read from the log at once. An entry can have megabytes. */
+const READ_ENTRIES = 16;
+
+/** The state machine of a stopped replica, on its node's scratch store. */
+export class ReplayedShard {
+  readonly replica: StoppedReplica;
+  readonly machine: ShardStateMachine;
+  /** Why the state lacks the end of the log, if it does. */
+  problem: string | undefined;
+  /** Ends the wait for rows that turn out to be corrupt. */
+  #onCorruption: (error: SherdError) => void = () => {};
+
+  constructor(replica: StoppedReplica, scripts: ScriptDependencies) {
+    const { node, keyspace } = replica;
+    this.replica = replica;
+    this.problem = replica.logProblem;
+    this.machine = new ShardStateMachine(node.env, keyspace, commandByOpcode, undefined, undefined, scripts);
+    keyspace.setOwner({
+      hasRows: true,
+      isOnlyCopy: true,
+      onFreeze: () => this.machine.freeze(),
+      onDurable: () => {},
+      onFlushedToTables: () => {},
+      onCorruption: (error) => this.#onCorruption(error),
+    });
+  }
+
+  /** Applies all entries of the log, also those that are not known to be committed, because they may be acknowledged. */
+  async replay(isStopped: () => boolean): Promise<void> {
+    const { node, keyspace, last } = this.replica;
+    const { applied } = this.machine;
+    await this.#noting(async () => {
+      while (applied.index < last.index && !isStopped()) {
+        const end = index(Math.min(applied.index + READ_ENTRIES, last.index) + 1);
+        for (const entry of node.log.readNow(keyspace.group, index(applied.index + 1), end)) await this.#apply(entry);
+      }
+    });
+  }
+
+  async describe(): Promise<ShardDescription> {
+    return SHARD_DESCRIPTION_CODEC.decode(((await this.#run(DESCRIBE_SHARD, [])) as Reply & { type: "bulk" }).bytes);
+  }
+
+  /** Does nothing after a problem, because a keyspace with corrupt rows completes no further fetch. */
+  async commit(batch: BatchId): Promise<void> {
+    if (this.problem !== undefined) return;
+    await this.#noting(async () => {
+      await this.#run(FINISH, [FINISH_CODEC.encode({ upTo: batch, committed: batch })]);
+    });
+  }
+
+  /** The state after the last complete command is still worth exporting. */
+  async #noting(work: () => Promise<void>): Promise<void> {
+    try {
+      await work();
+    } catch (error) {
+      if (!(error instanceof SherdError)) throw error;
+      this.problem ??= error.detail;
+    }
+  }
+
+  /** Applies one operation as an entry of its own, after whatever was applied of the next entry of the log. */
+  async #run({ opcode }: CommandSpec, args: readonly Uint8Array[]): Promise<Reply | undefined> {
+    const { applied } = this.machine;
+    if (this.problem !== undefined || applied.commandsApplied > 0)
+      applied.advance(index(applied.index + 1), applied.term);
+    const encoder = new EntryEncoder();
+    encoder.add(opcode, toSlot(0), undefined, args);
+    const data = encoder.finish(applied.logTimeMs);
+    let result: Reply | undefined;
+    const reply = (_position: number, given: Reply): void => {
+      result = given;
+    };
+    await this.#apply({ index: index(applied.index + 1), term: applied.term, kind: EntryKind.normal, data }, { reply });
+    return result;
+  }
+
+  async #apply(entry: Entry, replies?: ReplySink): Promise<void> {
+    const { node, keyspace } = this.replica;
+    const { applied } = this.machine;
+    if (node.store.full) await new Promise<void>((done) => node.store.flush(done));
+    if (entry.kind !== EntryKind.normal || entry.data.length === 0) {
+      applied.advance(entry.index, entry.term);
+      return keyspace.applied(entry.index);
+    }
+    // The rows of a command stay pinned until it is done, or they could evict each other for ever.
+    const pinned: Pins[] = [];
+    for (;;) {
+      const { place } = applied;
+      const missing = this.machine.apply(entry, replies);
+      keyspace.applied(applied.index);
+      if (applied.place > place) for (const pins of pinned.splice(0)) pins.release();
+      if (missing === undefined) return;
+      await this.#readKeys();
+      if (missing.length > 0) pinned.push(await this.#await<Pins>((done) => keyspace.fetch(missing, done)));
+    }
+  }
+
+  async #readKeys(): Promise<void> {
+    const { node, keyspace } = this.replica;
+    const database = this.machine.keysNeeded;
+    if (database === undefined) return;
+    const wanted = { database, withExpiries: this.machine.keyspace.expiringKeys > 0, isOver: () => false };
+    const keys = await this.#await<readonly FoundKey[]>((done) => readAllKeys(node.store, keyspace, wanted, done));
+    this.machine.takeKeys(database, keys);
+  }
+
+  #await<Result>(start: (done: (result: Result) => void) => void): Promise<Result> {
+    return new Promise((resolve, reject) => {
+      this.#onCorruption = reject;
+      start(resolve);
+      this.replica.node.env.requestIteration();
+    });
+  }
+}

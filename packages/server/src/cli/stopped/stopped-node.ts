@@ -1,0 +1,164 @@
+import { copyFileSync, existsSync, mkdtempSync, readdirSync, rmSync, symlinkSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join, resolve } from "node:path";
+import { MEMORY_BUDGET_BYTES_MIN, META_GROUP, memoryBudget, SherdError } from "../../core/base/index.ts";
+import type { Engine, Env } from "../../core/env/index.ts";
+import { AppliedState } from "../../core/execution/state-machine/index.ts";
+import { mapOfWholeLog } from "../../core/node/index.ts";
+import { type ClusterMap, SavedMap } from "../../core/replication/cluster/index.ts";
+import { recoverGroup } from "../../core/replication/replica/index.ts";
+import { type Keyspace, openStore, type Store, StoredRows } from "../../core/storage/store/index.ts";
+import { type ReadOnlyLog, readLog } from "../../core/storage/wal/index.ts";
+import { engineLimits, storeLimits } from "../../daemon/budget-wiring.ts";
+import { usingDirectory } from "../../daemon/data-directory.ts";
+import { dataPaths, type Identity, identityOf } from "../../daemon/identity.ts";
+import { SavedUsers } from "../../daemon/users.ts";
+import { lockHolder, openPlatformDisk } from "../../platform/disk/index.ts";
+import { IterationScheduler, platformEnv } from "../../platform/env.ts";
+import { openLevelEngine } from "../../platform/leveldb/index.ts";
+import { EXIT } from "../exit.ts";
+
+const BUDGET = memoryBudget(MEMORY_BUDGET_BYTES_MIN);
+/** LevelDB never changes an SSTable, and deletes only the link. */
+const IS_TABLE = /\.(ldb|sst)$/;
+
+/** A replica that has its rows. */
+export interface StoppedReplica {
+  readonly node: StoppedNode;
+  readonly keyspace: Keyspace;
+  /** The last entry that can be applied to the rows. */
+  readonly last: Pick<AppliedState, "index" | "term">;
+  /** Why the entries after the rows cannot be applied, if that is so. */
+  readonly logProblem: string | undefined;
+}
+
+interface Parts {
+  readonly env: Env;
+  readonly engine: Engine;
+  readonly store: Store;
+  readonly log: ReadOnlyLog | SherdError;
+}
+
+/** The data directory of a stopped node, opened for reading. */
+export class StoppedNode {
+  readonly path: string;
+  readonly identity: Identity;
+  readonly env: Env;
+  readonly store: Store;
+  readonly rows: StoredRows;
+  readonly #log: ReadOnlyLog | SherdError;
+
+  private constructor(path: string, identity: Identity, { env, engine, store, log }: Parts) {
+    this.path = path;
+    this.identity = identity;
+    this.env = env;
+    this.store = store;
+    this.rows = new StoredRows(env, engine);
+    this.#log = log;
+  }
+
+  /** Adds what must be undone afterwards to `cleanups`, also if it fails. */
+  static async open(directory: string, cleanups: (() => Promise<void> | void)[]): Promise<StoppedNode> {
+    const path = resolve(directory);
+    if (!existsSync(dataPaths(path).identity)) {
+      const detail = `${directory} is not the data directory of a node: pass one such as ${join(directory, "node-1")}.`;
+      throw new SherdError("SHERD_CONFIG_INVALID", detail);
+    }
+    // Taking the lock would change the directory, which may also be mounted read-only.
+    const holder = await usingDirectory(path, () => lockHolder(path));
+    if (holder !== undefined) throw new SherdError("SHERD_DATA_IN_USE", `Process ${holder} uses ${path}.`);
+    const identity = await usingDirectory(path, () => identityOf(path));
+    const scheduler = new IterationScheduler();
+    const env = platformEnv({ fatal, log: warn, requestIteration: scheduler.request });
+    const scratch = await usingDirectory(tmpdir(), () => mkdtempSync(join(tmpdir(), "sherd-export-")));
+    const remove = (): void => rmSync(scratch, { recursive: true, force: true });
+    process.once("exit", remove);
+    cleanups.push(() => {
+      process.off("exit", remove);
+      remove();
+    });
+    await usingDirectory(path, () => linkStore(dataPaths(path).store, scratch));
+    const never = Number.POSITIVE_INFINITY;
+    const engine = await openLevelEngine(env, { path: scratch, ...engineLimits(BUDGET), startPauseMs: never });
+    cleanups.push(() => {
+      scheduler.stop();
+      return new Promise<void>((done) => engine.close(done));
+    });
+    const store = await new Promise<Store>((done) => openStore(env, engine, storeLimits(BUDGET), done));
+    scheduler.start(() => store.runIteration());
+    return new StoppedNode(path, identity, { env, engine, store, log: tryReadLog(env, path) });
+  }
+
+  /** Only a replica without a `logProblem` may use it. */
+  get log(): ReadOnlyLog {
+    if (this.#log instanceof SherdError) throw this.#log;
+    return this.#log;
+  }
+
+  get replicas(): StoppedReplica[] {
+    return this.store.keyspaces.flatMap((keyspace) => {
+      if (keyspace.corruption !== undefined) return [];
+      const applied = AppliedState.read((name) => keyspace.system(name));
+      return applied.index === 0 ? [] : [{ node: this, keyspace, ...this.#endOf(keyspace, applied) }];
+    });
+  }
+
+  #endOf({ group }: Keyspace, applied: AppliedState): Pick<StoppedReplica, "last" | "logProblem"> {
+    try {
+      const { last, reset } = recoverGroup(group, this.log.recovered.get(group), applied);
+      const term = reset ? undefined : this.log.term(group, last);
+      return { last: { index: last, term: term ?? applied.term }, logProblem: undefined };
+    } catch (error) {
+      if (!(error instanceof SherdError)) throw error;
+      return { last: { index: applied.index, term: applied.term }, logProblem: error.detail };
+    }
+  }
+
+  /** The newest cluster map that the directory has, with the newest users. */
+  get map(): ClusterMap {
+    const disk = openPlatformDisk(this.path, this.env);
+    const saved = new SavedUsers(disk).startFrom(new SavedMap(disk).startFrom(this.identity.plan), undefined);
+    const meta = this.replicas.find(({ keyspace }) => keyspace.group === META_GROUP);
+    const logged = meta && mapOfLog(meta.logProblem === undefined ? this.log : undefined, meta);
+    if (logged === undefined || logged.version <= saved.version) return saved;
+    return (logged.users?.version ?? -1) < (saved.users?.version ?? -1) ? { ...logged, users: saved.users } : logged;
+  }
+
+  /** Throws if the node has been started since `open`, because it may have changed files while they were read. */
+  checkStillStopped(): void {
+    if (identityOf(this.path).bootCounter === this.identity.bootCounter) return;
+    throw new SherdError("SHERD_DATA_IN_USE", `The node of ${this.path} was started during the export.`);
+  }
+}
+
+const mapOfLog = (log: ReadOnlyLog | undefined, { keyspace, last }: StoppedReplica): ClusterMap =>
+  mapOfWholeLog({ last: () => last.index, readNow: (...range) => log?.readNow(...range) ?? [] }, keyspace);
+
+function linkStore(from: string, to: string): void {
+  for (const entry of readdirSync(from, { withFileTypes: true })) {
+    if (entry.isDirectory()) continue;
+    const [source, target] = [join(from, entry.name), join(to, entry.name)];
+    if (IS_TABLE.test(entry.name)) symlinkSync(source, target);
+    else copyFileSync(source, target);
+  }
+}
+
+/** A corrupt log does not prevent the export of the rows. */
+function tryReadLog(env: Env, path: string): ReadOnlyLog | SherdError {
+  try {
+    return readLog(env, openPlatformDisk(path, env), "log");
+  } catch (error) {
+    if (error instanceof SherdError) return error;
+    throw error;
+  }
+}
+
+/** An error that would stop a node also stops the export. */
+function fatal(error: Error): never {
+  process.stderr.write(`${error.message}\n`);
+  process.exit(EXIT.error);
+}
+
+const warn: Env["log"] = (level, message) => {
+  if (level === "warn" || level === "error") process.stderr.write(`${message}\n`);
+};

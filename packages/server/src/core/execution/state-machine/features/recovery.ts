@@ -1,0 +1,72 @@
+import { databaseOf, isInRange, mark } from "../../../base/index.ts";
+import { bulk, errorReply, NOT_RESIDENT, OK, type Reply } from "../../commands/index.ts";
+import { updateTo } from "../../scripting/index.ts";
+import type { CommandState } from "../command-state.ts";
+import type { ShardFeature } from "../feature.ts";
+import {
+  REASSIGNMENT_CODEC,
+  type Reassignment,
+  SHARD_DESCRIPTION_CODEC,
+  type ShardDescription,
+} from "../moves/recovery-format.ts";
+import type { Seal } from "../moves/seal.ts";
+import { withDecoded } from "../two-phase/handler.ts";
+import { compareBatchIds } from "../two-phase/wire.ts";
+
+const CHANGED = errorReply("CONFLICT", "the shard has changed since it was described");
+
+/** A shard's side of the repair that follows a lost quorum (docs/inside/recovery.md). */
+export class RecoveryFeature implements ShardFeature<"describe" | "reassign"> {
+  readonly #state: CommandState;
+  readonly #seal: Seal;
+
+  constructor(state: CommandState, seal: Seal) {
+    this.#state = state;
+    this.#seal = seal;
+  }
+
+  readonly operations: ShardFeature<"describe" | "reassign">["operations"] = {
+    describe: ({ args }) => bulk(SHARD_DESCRIPTION_CODEC.encode(this.describe(args[0]?.[0] === 1))),
+    reassign: ({ args }) => withDecoded(REASSIGNMENT_CODEC, args[0] as Uint8Array, (one) => this.reassign(one)),
+  };
+
+  describe(withLibraries: boolean): ShardDescription {
+    const { ownership, participant } = this.#state;
+    const { current } = this.#state.libraries;
+    const { finished, applied, held } = participant;
+    const changes = held?.prepared?.changes;
+    const prepared = held &&
+      changes && { id: held.id, releases: changes.release !== undefined, acquires: changes.acquisition?.slots ?? [] };
+    const ofLibraries = { libraryVersion: current.version, libraries: withLibraries ? updateTo(current) : undefined };
+    return { finished, applied, prepared, slots: ownership.report, released: ownership.released, ...ofLibraries };
+  }
+
+  reassign({ finished, version, owned, libraries }: Reassignment): Reply | typeof NOT_RESIDENT {
+    const { context, counts, limits, ownership, participant } = this.#state;
+    const isSame = compareBatchIds(finished, participant.finished) === 0 && version === ownership.report.version;
+    if (!isSame || participant.held !== undefined) return CHANGED;
+    context.begin(limits);
+    if (!this.leaveGarbageOutside(owned)) return NOT_RESIDENT;
+    mark("recovery: slots reassigned");
+    ownership.reassign(owned);
+    if (libraries !== undefined) this.#state.libraries.update(libraries);
+    // A seal would reject the cleanups of a shard that has slots again.
+    const { mapVersion, isSealed } = this.#seal.state;
+    if (isSealed && owned.length > 0) this.#seal.set({ mapVersion: mapVersion + 1, isSealed: false });
+    counts.recount();
+    context.history?.flushed();
+    return OK;
+  }
+
+  /**
+   * The cleanup deletes all pages of the slots that the shard loses, so garbage collection must not look for them. Returns
+   * false, without effect, if items of its queues are not in memory.
+   */
+  leaveGarbageOutside(owned: Reassignment["owned"]): boolean {
+    const { context } = this.#state;
+    const items = context.pages.gcItems().filter(({ slot }) => !owned.some((range) => isInRange(range, slot)));
+    if (context.missing.length > 0) return false;
+    for (const { slot, number } of items) context.pages.emptyGcItem(databaseOf(slot), number);
+    return true;
+  }
+}

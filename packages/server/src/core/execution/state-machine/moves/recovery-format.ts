@@ -1,0 +1,112 @@
+/** The operations by which the coordinator makes the shards agree after a lost quorum (docs/formats/cross-shard.md). */
+
+import type { ByteReader, ByteWriter } from "../../../base/index.ts";
+import { type LibraryUpdate, readLibraryUpdate, writeLibraryUpdate } from "../../scripting/index.ts";
+import {
+  type BatchId,
+  type Codec,
+  codec,
+  readBatchId,
+  readFlag,
+  readList,
+  readOptional,
+  writeBatchId,
+  writeFlag,
+  writeList,
+  writeOptional,
+} from "../two-phase/wire.ts";
+import {
+  type OwnedRange,
+  readOwnedRange,
+  readSlotReport,
+  type SlotReport,
+  writeOwnedRange,
+  writeSlotReport,
+} from "./format.ts";
+
+/** A batch that a shard has voted for, and whose outcome it does not know. */
+export interface PreparedBatch {
+  readonly id: BatchId;
+  /** The batch is a handover, and the shard is its source. */
+  readonly releases: boolean;
+  /** The slots that the shard gets as the destination of a handover. */
+  readonly acquires: readonly OwnedRange[];
+}
+
+/** The part of a shard's state that must agree with that of the other shards. */
+export interface ShardDescription {
+  /** The last batch that has ended here, and the last one that was applied. */
+  readonly finished: BatchId;
+  readonly applied: BatchId;
+  readonly prepared: PreparedBatch | undefined;
+  readonly slots: SlotReport;
+  /** The slots that the shard has given away, and still has all rows of. */
+  readonly released: readonly OwnedRange[];
+  readonly libraryVersion: number;
+  /** The function libraries, if they were asked for. */
+  readonly libraries?: LibraryUpdate | undefined;
+}
+
+function writePrepared(out: ByteWriter, { id, releases, acquires }: PreparedBatch): void {
+  writeBatchId(out, id);
+  writeFlag(out, releases);
+  writeList(out, acquires, writeOwnedRange);
+}
+
+const readPrepared = (input: ByteReader): PreparedBatch => ({
+  id: readBatchId(input),
+  releases: readFlag(input),
+  acquires: readList(input, readOwnedRange),
+});
+
+export const SHARD_DESCRIPTION_CODEC: Codec<ShardDescription> = codec<ShardDescription>(
+  (out, { finished, applied, prepared, slots, released, libraryVersion, libraries }) => {
+    writeBatchId(out, finished);
+    writeBatchId(out, applied);
+    writeOptional(out, prepared, writePrepared);
+    writeSlotReport(out, slots);
+    writeList(out, released, writeOwnedRange);
+    out.u64(libraryVersion);
+    writeOptional(out, libraries, writeLibraryUpdate);
+  },
+  (input) => ({
+    finished: readBatchId(input),
+    applied: readBatchId(input),
+    prepared: readOptional(input, readPrepared),
+    slots: readSlotReport(input),
+    released: readList(input, readOwnedRange),
+    libraryVersion: input.u64(),
+    libraries: readOptional(input, readLibraryUpdate),
+  }),
+);
+
+/** Replaces the slots of a shard. It is a compare-and-set, so a delayed message has no effect. */
+export interface Reassignment {
+  /** The expected values of `ShardDescription.finished` and of the version of its slots. */
+  readonly finished: BatchId;
+  readonly version: number;
+  readonly owned: readonly OwnedRange[];
+  /** The newest function libraries, if the shard lacks them. */
+  readonly libraries?: LibraryUpdate | undefined;
+}
+
+export const REASSIGNMENT_CODEC: Codec<Reassignment> = codec<Reassignment>(
+  (out, { finished, version, owned, libraries }) => {
+    writeBatchId(out, finished);
+    out.u64(version);
+    writeList(out, owned, writeOwnedRange);
+    writeOptional(out, libraries, writeLibraryUpdate);
+  },
+  (input) => ({
+    finished: readBatchId(input),
+    version: input.u64(),
+    owned: readList(input, readOwnedRange),
+    libraries: readOptional(input, readLibraryUpdate),
+  }),
+);
+
+/** The number of a recovery, counted from 1 over the life of the cluster. */
+export const RECOVERY_NUMBER_CODEC: Codec<number> = codec<number>(
+  (out, number) => out.u32(number),
+  (input) => input.u32(),
+);

@@ -1,0 +1,191 @@
+import { type GroupId, mark, slot as toSlot } from "../../base/index.ts";
+import { type CommandSpec, OK, type Reply } from "../../execution/commands/index.ts";
+import {
+  type BatchId,
+  DESCRIBE_SHARD,
+  type Decisions,
+  END_RECOVERY,
+  FINISH,
+  FINISH_CODEC,
+  NO_BATCH,
+  REASSIGN_SLOTS,
+  REASSIGNMENT_CODEC,
+  RECOVERY_NUMBER_CODEC,
+  SHARD_DESCRIPTION_CODEC,
+  type ShardDescription,
+} from "../../execution/state-machine/index.ts";
+import { allShardsOf, layoutOf, MAP_CONFLICT, type MapEdit } from "../cluster/index.ts";
+import { batchesToCommit, type Descriptions, repairSlots } from "../recovery/index.ts";
+import type { Replica } from "../replica/index.ts";
+import { type Task, TaskRunner } from "./tasks.ts";
+import type { CoordinatorDependencies } from "./types.ts";
+
+/** The pause after a failed attempt. Most failures mean that a group has not elected its leader yet. */
+const RETRY_MS = 200;
+
+type Send = (complete: (reply: Reply) => void) => void;
+
+/** Ends an attempt. */
+class Failure extends Error {}
+
+/**
+ * The last part of a recovery (docs/inside/recovery.md). The coordinator runs it instead of batches while the map says that a
+ * recovery is running. It ends the prepared batches and gives each slot one owner. Every attempt starts from what the shards
+ * report, so the next leader simply continues.
+ */
+export class Repair {
+  readonly replica: Replica;
+  readonly term: number;
+  readonly #deps: CoordinatorDependencies;
+  readonly #decisions: Decisions;
+  readonly #number: number;
+  /** It is above the batches of earlier terms, and below those of this one. */
+  readonly #upTo: BatchId;
+  readonly #runner: TaskRunner;
+
+  /** The replica must have applied an entry of its own term, so that `decisions` has all commit records. */
+  constructor(deps: CoordinatorDependencies, replica: Replica, decisions: Decisions, number: number) {
+    this.replica = replica;
+    this.term = replica.term;
+    this.#deps = deps;
+    this.#decisions = decisions;
+    this.#number = number;
+    this.#upTo = { term: this.term, counter: 0 };
+    this.#runner = new TaskRunner(deps.env, this.#run());
+  }
+
+  step(): void {
+    this.#runner.step();
+  }
+
+  /** The coordinator drops this object when its map shows the end of the recovery. */
+  *#run(): Task<never> {
+    const { env, warnings } = this.#deps;
+    for (;;) {
+      try {
+        // The map may be outdated. The record in the coordinator's own log tells that clients may have been admitted since.
+        if (this.#decisions.recoveries < this.#number) yield* this.#repair();
+        yield* this.#edit({ recovery: { number: this.#number, isOver: true, emptied: [] } });
+      } catch (error) {
+        if (!(error instanceof Failure)) throw error;
+        mark("recovery: repair attempted again");
+        warnings.log(env.monotonicMs(), "warn", "repair", "the recovery is waiting", { reason: error.message });
+      }
+      const untilMs = env.monotonicMs() + RETRY_MS;
+      yield () => env.monotonicMs() >= untilMs;
+    }
+  }
+
+  *#repair(): Task<void> {
+    const { env, map } = this.#deps;
+    const groups = allShardsOf(map.current).flatMap(({ group }) => (group === this.replica.group ? [] : [group]));
+    yield* this.#finishBatches(yield* this.#describe(groups));
+    const shards = yield* this.#describe(groups);
+    const { claims, changed, emptied } = repairSlots(shards, layoutOf(map.current));
+    if (emptied.length > 0) {
+      mark("recovery: slots without a copy");
+      env.log("warn", "no complete copy of these slots has survived, so they start empty", { slots: emptied });
+      // They are recorded first, because a later attempt would find them owned.
+      yield* this.#edit({ recovery: { number: this.#number, isOver: false, emptied } });
+    }
+    const { libraries, outdated } = yield* this.#newestLibraries(shards, claims);
+    const reassign = (group: GroupId): Send => {
+      const { version } = (shards.get(group) as ShardDescription).slots;
+      const owned = claims.filter((claim) => claim.group === group);
+      const message = {
+        finished: this.#upTo,
+        version,
+        owned,
+        libraries: outdated.includes(group) ? libraries : undefined,
+      };
+      return this.#call(group, REASSIGN_SLOTS, REASSIGNMENT_CODEC.encode(message));
+    };
+    yield* this.#all([...new Set([...changed, ...outdated])].map(reassign));
+    const moved = claims.map(({ from, to, group, epoch }) => ({ from, to, group, epoch }));
+    if (changed.length > 0) yield* this.#edit({ moved });
+    yield* this.#record();
+  }
+
+  /** Every shard with slots needs the function libraries. They are fetched only if one of them has older ones. */
+  *#newestLibraries(
+    shards: Descriptions,
+    claims: readonly { readonly group: GroupId }[],
+  ): Task<{ readonly libraries: ShardDescription["libraries"]; readonly outdated: readonly GroupId[] }> {
+    const versionOf = (group: GroupId): number => shards.get(group)?.libraryVersion ?? 0;
+    const newest = [...shards.keys()].reduce((one, other) => (versionOf(other) > versionOf(one) ? other : one));
+    const outdated = claims.map(({ group }) => group).filter((group) => versionOf(group) < versionOf(newest));
+    if (outdated.length === 0) return { libraries: undefined, outdated };
+    return { libraries: (yield* this.#describe([newest], true)).get(newest)?.libraries, outdated };
+  }
+
+  *#describe(groups: readonly GroupId[], withLibraries = false): Task<Descriptions> {
+    const argument = Uint8Array.of(Number(withLibraries));
+    const replies = yield* this.#all(groups.map((group) => this.#call(group, DESCRIBE_SHARD, argument)));
+    const decode = (reply: Reply | undefined): ShardDescription =>
+      SHARD_DESCRIPTION_CODEC.decode((reply as Reply & { type: "bulk" }).bytes);
+    return new Map(groups.map((group, at) => [group, decode(replies[at])]));
+  }
+
+  /** The commits go first, because a discarded batch changes what a later attempt would conclude. */
+  *#finishBatches(shards: Descriptions): Task<void> {
+    const groups = [...shards.keys()];
+    const committing = this.shardsThatCommit(shards);
+    const finish = (group: GroupId, committed: BatchId = NO_BATCH): Send =>
+      this.#call(group, FINISH, FINISH_CODEC.encode({ upTo: this.#upTo, committed }));
+    if (committing.length > 0) mark("recovery: prepared batch committed");
+    if (groups.some((group) => shards.get(group)?.prepared !== undefined && !committing.includes(group)))
+      mark("recovery: prepared batch discarded");
+    yield* this.#all(committing.map((group) => finish(group, shards.get(group)?.prepared?.id)));
+    yield* this.#all(groups.filter((group) => !committing.includes(group)).map((group) => finish(group)));
+  }
+
+  shardsThatCommit(shards: Descriptions): GroupId[] {
+    return batchesToCommit(
+      shards,
+      [...shards.keys()].map((group) => this.#decisions.lastCommitOf(group)),
+    );
+  }
+
+  *#record(): Task<void> {
+    const args = [RECOVERY_NUMBER_CODEC.encode(this.#number)];
+    const request = { spec: END_RECOVERY, args, slot: toSlot(0), redirect: false, stale: false };
+    yield* this.#all([
+      (complete) => {
+        const returnToSender = (): void =>
+          complete({ type: "error", kind: "TRYAGAIN", text: "the leader has changed" });
+        this.replica.requests.submitWrite({ ...request, complete, returnToSender }, args);
+      },
+    ]);
+  }
+
+  /** The meta group answers with a conflict if it has nothing to change, which is no failure here. */
+  *#edit(edit: MapEdit): Task<void> {
+    yield* this.#all([
+      (complete) =>
+        this.#deps.proposeEdit(edit, (reply) =>
+          complete(reply.type === "error" && reply.kind === MAP_CONFLICT ? OK : reply),
+        ),
+    ]);
+  }
+
+  #call(group: GroupId, spec: CommandSpec, argument: Uint8Array): Send {
+    const request = { spec, args: [argument], slot: toSlot(0), redirect: false, stale: false };
+    return (complete) => this.#deps.requests().route(group, { ...request, complete }, request.args);
+  }
+
+  /** Sends the requests together and waits for all replies. Throws `Failure` if one is an error. */
+  *#all(requests: readonly Send[]): Task<Reply[]> {
+    const replies: Reply[] = [];
+    let open = requests.length;
+    for (const [at, send] of requests.entries()) {
+      send((reply) => {
+        replies[at] = reply;
+        open -= 1;
+        this.#deps.env.requestIteration();
+      });
+    }
+    if (open > 0) yield () => open === 0;
+    for (const reply of replies) if (reply.type === "error") throw new Failure(`${reply.kind} ${reply.text}`);
+    return replies;
+  }
+}

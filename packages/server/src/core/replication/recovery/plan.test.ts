@@ -1,0 +1,107 @@
+import { expect, test } from "vitest";
+import { bootCounter, clusterId, groupId, index, nodeId, replicaId, term } from "../../base/index.ts";
+import { type ClusterMap, decodeMap, emptyMap, encodeMap, membersOf, type NodeInfo } from "../cluster/index.ts";
+import { planRecovery, type RecoveryPlan } from "./plan.ts";
+import type { NodeSurvey, ReplicaSurvey } from "./survey.ts";
+
+const NEW_ID = clusterId("f".repeat(40));
+const SHARD = groupId(1);
+const addresses = { host: "h", peerPort: 1, respPort: 2, clusterPort: 3, grpcPort: 4, httpPort: 5 };
+const NODES: NodeInfo[] = ["a", "b", "c", "d", "e"].map((name) => ({
+  id: nodeId(name.repeat(40)),
+  name,
+  addresses,
+  bootCounter: bootCounter(1),
+  directory: undefined,
+}));
+
+/** Every node has a replica of both groups. Those of group G have the ids 10 G + 1 to 10 G + 5. */
+const replicasOf = (group: number) =>
+  NODES.map(({ id }, at) => ({ node: id, replica: replicaId(10 * group + at + 1) }));
+const MAP: ClusterMap = {
+  ...emptyMap(clusterId("1".repeat(40))),
+  version: 20,
+  nodes: new Map(NODES.map((node) => [node.id, node])),
+  metaReplicas: replicasOf(0),
+  shards: [{ group: SHARD, slots: [{ from: 0, to: 16_383 }], epoch: 1, replicas: replicasOf(1) }],
+};
+
+const at = (inTerm: number, entry: number) => ({ last: { term: term(inTerm), index: index(entry) } });
+
+function survey(node: number, shard: Partial<ReplicaSurvey> = {}, rest: Partial<NodeSurvey> = {}): NodeSurvey {
+  const replica = (group: number): ReplicaSurvey => ({
+    group: groupId(group),
+    replica: replicaId(10 * group + node + 1),
+    term: 9,
+    ...at(5, 20),
+    commit: 20,
+    confState: {
+      voters: replicasOf(group).map((one) => one.replica),
+      learners: [],
+      votersOutgoing: [],
+      learnersNext: [],
+      autoLeave: false,
+    },
+    hasPendingChange: false,
+    hasRows: true,
+    canVote: true,
+    keys: 0,
+    logTimeMs: 0,
+  });
+  const replicas = [replica(0), { ...replica(1), ...shard }];
+  return { self: NODES[node] as NodeInfo, state: "frozen", connected: [], map: MAP, replicas, ...rest };
+}
+
+const plan = (...surveys: NodeSurvey[]): RecoveryPlan =>
+  planRecovery(
+    surveys,
+    NODES.slice(surveys.length).map(({ name }) => name),
+    NEW_ID,
+  ) as RecoveryPlan;
+const fateOf = ({ groups }: RecoveryPlan): string => `${groups[1]?.kind} ${groups[1]?.survivor?.replica}`;
+
+test("the survivor with the highest last term goes on alone, and the other one is removed", () => {
+  const made = plan(survey(0, at(5, 90)), survey(1, at(6, 30)));
+  expect(fateOf(made)).toBe("forced 12");
+  const map = decodeMap(encodeMap(made.map), "the test");
+  expect(membersOf(map, SHARD)).toEqual([{ node: NODES[1]?.id, replica: 12 }]);
+  expect(map.membership?.removed).toEqual(expect.arrayContaining([1, 2, 11]));
+  expect(map.membership?.former).toEqual(NODES.slice(2).map(({ id }) => id));
+  expect(map).toMatchObject({
+    clusterId: NEW_ID,
+    coordinator: 2,
+    recovery: { number: 1, forced: [12], isRunning: true },
+  });
+  expect(map.recovery?.term).toBeGreaterThan(1_000_000);
+});
+
+test("a corrupt replica is never chosen, and a group without rows starts empty", () => {
+  const corrupt = { ...at(6, 99), hasRows: false };
+  expect(fateOf(plan(survey(0, corrupt), survey(1)))).toBe("forced 12");
+  expect(fateOf(plan(survey(0, corrupt)))).toBe("empty undefined");
+});
+
+test("a group keeps its members if the survivors can elect a leader", () => {
+  const made = plan(survey(0), survey(1), survey(2, { hasRows: false }));
+  expect(fateOf(made)).toBe("intact 11");
+  expect(membersOf(made.map, SHARD)).toEqual(replicasOf(1));
+});
+
+test("a majority is not enough if a corrupt replica would refuse its vote, or the configuration is about to change", () => {
+  expect(fateOf(plan(survey(0), survey(1), survey(2, { ...at(5, 21), hasRows: false })))).toBe("forced 11");
+  expect(fateOf(plan(survey(0), survey(1), survey(2, { hasPendingChange: true })))).toBe("forced 11");
+});
+
+test("the meta group's uncommitted entries count only if they continue the newest map", () => {
+  const first = survey(0, {}, { loggedMap: { ...MAP, version: 30 } });
+  expect(plan(first, survey(1)).before.version).toBe(30);
+  expect(plan(first, survey(1, {}, { map: { ...MAP, version: 25 } })).before.version).toBe(25);
+});
+
+test.each([
+  [["b", "c", "d", "x"], "no node of the cluster is called x"],
+  [["a", "b", "c", "d", "e"], "a is running"],
+  [["b", "c"], "d,e cannot be reached"],
+])("the lost nodes %j are refused", (names, reason) => {
+  expect(planRecovery([survey(0)], names, NEW_ID)).toContain(reason);
+});

@@ -1,0 +1,116 @@
+import { type GroupId, SLOT_COUNT, type SlotRange } from "../../base/index.ts";
+import {
+  type BatchId,
+  compareBatchIds,
+  type OwnedRange,
+  type PreparedBatch,
+  type ShardDescription,
+} from "../../execution/state-machine/index.ts";
+import { joinRanges, type OwnedSlots } from "../cluster/index.ts";
+
+export type Descriptions = ReadonlyMap<GroupId, ShardDescription>;
+
+const isSame = (one: BatchId, other: BatchId): boolean => compareBatchIds(one, other) === 0;
+const overlap = (one: SlotRange, other: SlotRange): boolean => one.from <= other.to && other.from <= one.to;
+
+/**
+ * Returns the shards that must apply their prepared batch. All others discard theirs. `recorded` has the commit records that
+ * have survived.
+ *
+ * A transaction is committed if it has a record, or if a shard has applied it. A handover changes no data, so the only
+ * question is which copy is newer. The destination's is, unless the source has ended the batch and gone on with the slots.
+ */
+export function batchesToCommit(shards: Descriptions, recorded: readonly BatchId[]): GroupId[] {
+  const all = [...shards.values()];
+  const committed = [...recorded, ...all.map(({ applied }) => applied)];
+  const isAcquired = ({ id, acquires }: PreparedBatch): boolean =>
+    acquires.length > 0 &&
+    !all.some(
+      ({ finished, slots }) =>
+        compareBatchIds(finished, id) >= 0 &&
+        slots.owned.some((owned) => acquires.some((range) => overlap(owned, range) && owned.epoch < range.epoch)),
+    );
+  const mustCommit = (batch: PreparedBatch): boolean => {
+    if (batch.acquires.length > 0) return isAcquired(batch);
+    if (!batch.releases) return committed.some((id) => isSame(id, batch.id));
+    // The source keeps its slots unless the destination has survived with the handover.
+    return all.some(
+      ({ applied, prepared }) =>
+        isSame(applied, batch.id) || (prepared !== undefined && isSame(prepared.id, batch.id) && isAcquired(prepared)),
+    );
+  };
+  return [...shards].flatMap(([group, { prepared }]) =>
+    prepared !== undefined && mustCommit(prepared) ? [group] : [],
+  );
+}
+
+interface Copy extends OwnedRange {
+  readonly group: GroupId;
+  readonly isOwned: boolean;
+}
+
+/** The owner of a range after the repair. */
+export interface Claim extends OwnedRange {
+  readonly group: GroupId;
+  /** No shard has all rows of these slots. */
+  readonly isEmptied: boolean;
+}
+
+export interface SlotRepair {
+  /** It covers every slot once, in ascending ranges. */
+  readonly claims: readonly Claim[];
+  /** The shards whose slots must be replaced by their claims. */
+  readonly changed: readonly GroupId[];
+  readonly emptied: readonly SlotRange[];
+}
+
+/**
+ * Gives each slot to the shard with the newest complete copy: the owner with the highest epoch, or a source that still has
+ * all rows. A slot without such a copy starts empty where `layout`, the map's, has it. No batch may be prepared.
+ */
+export function repairSlots(shards: Descriptions, layout: readonly OwnedSlots[]): SlotRepair {
+  const copies = [...shards].flatMap(([group, { slots, released }]): Copy[] => [
+    ...slots.owned.map((range) => ({ ...range, group, isOwned: true })),
+    ...released.map((range) => ({ ...range, group, isOwned: false })),
+  ]);
+  // Any seeds do for empty slots, but commands over several collections are faster if all have the same.
+  const seeds = copies[0]?.seeds ?? [0, 0];
+  const bounds = new Set([...copies, ...layout].flatMap(({ from, to }) => [from, to + 1]));
+  const starts = [...bounds].sort((one, other) => one - other).filter((from) => from < SLOT_COUNT);
+  const changed = new Set<GroupId>();
+  // All slots between two bounds have the same copies.
+  const single = starts.map((from, at): Claim => {
+    const range = { from, to: (starts[at + 1] ?? SLOT_COUNT) - 1 };
+    const listed = layout.find((one) => overlap(one, range)) as OwnedSlots;
+    const candidates = copies
+      .filter((copy) => overlap(copy, range))
+      .sort((one, other) => other.epoch - one.epoch || Number(other.isOwned) - Number(one.isOwned));
+    const claim = claimOf(range, candidates, listed, seeds);
+    const owners = candidates.filter(({ isOwned }) => isOwned);
+    const isAsListed = claim.group === listed.group && claim.epoch === listed.epoch;
+    // A shard that has never taken part in a move refuses no slot, so the one in the map must learn its slots too.
+    if (!isAsListed || owners.length !== 1 || owners[0]?.epoch !== claim.epoch)
+      for (const { group } of [claim, listed, ...owners]) changed.add(group);
+    return claim;
+  });
+  const claims = joinRanges(
+    single,
+    (one, other) =>
+      one.group === other.group &&
+      one.epoch === other.epoch &&
+      one.isEmptied === other.isEmptied &&
+      one.seeds.every((seed, at) => seed === other.seeds[at]),
+  );
+  const emptied = joinRanges(claims.filter(({ isEmptied }) => isEmptied).map(({ from, to }) => ({ from, to })));
+  return { claims, changed: [...changed], emptied };
+}
+
+/** `candidates` are sorted, the best first. The epoch rises whenever the map or another shard could contest the claim. */
+function claimOf(range: SlotRange, candidates: readonly Copy[], listed: OwnedSlots, seeds: OwnedRange["seeds"]): Claim {
+  const [best, second] = candidates;
+  if (best === undefined) return { ...range, group: listed.group, epoch: listed.epoch + 1, seeds, isEmptied: true };
+  const beatsMap = best.epoch > listed.epoch || (best.epoch === listed.epoch && best.group === listed.group);
+  const isUncontested = best.isOwned && beatsMap && best.epoch > (second?.epoch ?? 0);
+  const epoch = isUncontested ? best.epoch : Math.max(best.epoch, listed.epoch) + 1;
+  return { ...range, group: best.group, epoch, seeds: best.seeds, isEmptied: false };
+}

@@ -1,0 +1,300 @@
+import { type GroupId, isInRange, META_GROUP, SLOT_COUNT } from "sherd/core/base";
+import type { StateMachine } from "sherd/core/execution/state-machine";
+import {
+  admitNode,
+  allShardsOf,
+  type ClusterMap,
+  drainNode,
+  emptyMap,
+  layoutOf,
+  placementsOf,
+} from "sherd/core/replication/cluster";
+import { decodeMessage, MessageTag } from "sherd/core/replication/messages";
+import { Cluster } from "../cluster.ts";
+import type { EngineKind } from "../engine/index.ts";
+import { Launcher } from "../faults/index.ts";
+import type { Sabotage, SimHost } from "../node/index.ts";
+import { Operator } from "../operator.ts";
+import { shardOf } from "../plan.ts";
+import { drawProfile } from "../profile.ts";
+import { compareReplicas } from "../replica-states.ts";
+import { type Random, Violation, type World } from "../world/index.ts";
+import { Appenders, type Loss, MOVING_TAG, slotOfTag } from "./appenders.ts";
+import { Commits } from "./commits.ts";
+import { RecoveryOperator } from "./operator.ts";
+
+/** The name of the profile. */
+export const LOST_QUORUM = "lost-quorum";
+
+const SHARDS = 3;
+const LIVENESS_MS = 60_000;
+const POLL_MS = 50;
+/** The run waits this long for the moment at which it wants to lose the nodes. */
+const MOMENT_MS_MAX = 3_000;
+/** The writes that each client must have acknowledged before the loss, and again after the recovery. */
+const SERVED_WRITES = 4;
+const CLAIM = { certified: true, tokenHash: undefined, nowMs: 0 };
+
+type Moment = (machine: StateMachine) => boolean;
+
+/** The nodes are lost while a replica on one of them is in such a state. */
+const MOMENTS: Readonly<Record<string, Moment>> = {
+  "a prepared transaction": ({ heldBatch }) => (heldBatch?.prepared?.changes.rows.length ?? 0) > 0,
+  "a copy of slots": ({ slotSource }) => (slotSource?.ownership.import?.chunks ?? 0) > 0,
+  "a prepared handover": ({ heldBatch }) => heldBatch?.prepared?.changes.acquisition !== undefined,
+  "a finished handover": ({ slotSource }) => (slotSource?.ownership.released.length ?? 0) > 0,
+};
+
+interface Options {
+  readonly engine?: EngineKind | undefined;
+  readonly sabotage?: Sabotage;
+}
+
+/** Plays one run, and throws its first violation. Returns the number of the clients' requests. */
+export const playLostQuorum = (world: World, options: Options): number => new LostQuorumRun(world, options).play();
+
+class LostQuorumRun {
+  readonly #world: World;
+  readonly #random: Random;
+  readonly #cluster: Cluster;
+  readonly #commits: Commits;
+  readonly #clients: Appenders;
+  readonly #launcher: Launcher;
+  readonly #operator: Operator;
+  readonly #lost: readonly SimHost[];
+  readonly #copies: number;
+  /** The members that are not lost. */
+  #hosts: readonly SimHost[];
+  #isMoving = true;
+
+  constructor(world: World, { engine, sabotage }: Options) {
+    const random = world.random.stream("lost quorum");
+    const profile = drawProfile(world.random.stream("profile"), LOST_QUORUM);
+    const [nodes, copies, lost] = random.pick([
+      [3, 3, 2],
+      [3, 3, 2],
+      [5, 3, 3],
+      [5, 3, 2],
+      [5, 5, 3],
+    ] as const);
+    world.coverage.count(`lost quorum: ${lost} of ${nodes} nodes, ${copies} replicas`);
+    const { log, store, moves, largeRequests } = profile.sizes;
+    this.#world = world;
+    this.#random = random;
+    this.#copies = copies;
+    this.#commits = new Commits(world);
+    this.#cluster = new Cluster(world, {
+      network: profile.network,
+      sizes: { log, store, ...(moves && { moves }), ...(largeRequests && { largeRequests }) },
+      diskWriteMs: profile.diskWriteMs,
+      engineMs: [0.02, 1.5],
+      engine: engine ?? profile.engine,
+      nodes,
+      copies,
+      shards: SHARDS,
+      spares: 1,
+      sabotage,
+      watch: (name) => this.#commits.watch(name),
+    });
+    const { hosts, spares } = this.#cluster;
+    const first = random.below(nodes);
+    this.#lost = hosts.filter((_, at) => (at + first) % nodes < lost);
+    this.#hosts = hosts.filter((host) => !this.#lost.includes(host));
+    this.#clients = new Appenders(world, hosts);
+    this.#launcher = new Launcher(world, [...hosts, ...spares]);
+    this.#operator = new Operator(world, random, () => this.#hosts);
+  }
+
+  play(): number {
+    const [world, clients] = [this.#world, this.#clients];
+    this.#cluster.start();
+    this.#until("the start of the cluster", () => this.#hosts.every(({ node }) => node?.status().ready === true));
+    clients.start();
+    this.#keepMoving();
+    this.#until("the first writes", () => clients.areServedSince(0, SERVED_WRITES));
+    const loss = this.#recover(this.#loseNodes());
+    const recoveredMs = world.nowMs;
+    for (const host of this.#hosts) host.heal();
+    this.#until("writes after the recovery", () => clients.areServedSince(recoveredMs, SERVED_WRITES));
+    this.#isMoving = false;
+    clients.stop();
+    this.#until("the last replies", () => clients.areIdle);
+    if (this.#map.recovery !== undefined) {
+      this.#returnLostNodes();
+      this.#replaceOneNode();
+    }
+    this.#until(
+      "the end of the moves",
+      () => this.#slotProblem() === undefined,
+      () => this.#slotProblem(),
+    );
+    for (const { process } of this.#hosts) process?.crash("power");
+    clients.check(loss, (what, isReached) => this.#until(what, isReached));
+    compareReplicas(this.#hosts, (what, isRead) => this.#until(what, isRead));
+    return clients.operations;
+  }
+
+  /** The newest map of a running survivor, or the first one. */
+  get #map(): ClusterMap {
+    const maps = this.#hosts.flatMap(({ node }) => node?.map ?? []);
+    return maps.reduce((newest, map) => (map.version > newest.version ? map : newest), this.#cluster.plan);
+  }
+
+  /** Orders the slot of MOVING_TAG to another shard whenever it has arrived. */
+  #keepMoving(): void {
+    if (!this.#isMoving) return;
+    this.#world.after(this.#random.between(20, 300), () => this.#keepMoving());
+    const { node, process } = this.#random.pick(this.#hosts);
+    if (node === undefined || node.map.reshard !== undefined) return;
+    const slot = slotOfTag(MOVING_TAG);
+    const { group: to } = this.#random.pick(node.map.shards.filter(({ group }) => group !== node.shardOf(slot)));
+    const order = { kind: "range", range: { from: slot - 3, to: slot + 3 }, to } as const;
+    process?.run(() => {
+      node.reshard({ order }, () => {});
+      node.requestIteration();
+    });
+  }
+
+  /** Returns the time of the loss. Before it, the survivors may fall behind in some groups, and replicas may begin to move. */
+  #loseNodes(): number {
+    const [world, random] = [this.#world, this.#random];
+    if (this.#cluster.hosts.length > this.#copies && random.chance(0.4)) {
+      const { name } = random.pick(this.#cluster.hosts);
+      const { node, process } = random.pick(this.#lost);
+      process?.run(() =>
+        node?.changeMembers(
+          (draft) => drainNode(draft, name, "drained"),
+          () => {},
+        ),
+      );
+      world.run(world.nowMs + random.between(2_000, 5_000));
+    }
+    const groups = placementsOf(this.#map).map(({ group }) => group);
+    const { coordinator } = this.#map;
+    const lagging = random.pick([[], [coordinator], groups.filter(() => random.chance(0.4)), [random.pick(groups)]]);
+    for (const host of this.#hosts)
+      dropRaftMessages(host, (group) => lagging.includes(group) && this.#lost.some(({ alive }) => alive));
+    world.run(world.nowMs + random.pick([0, 300, 2_500]));
+    const [name, isMoment] = random.pick([...Object.entries(MOMENTS), ...Object.entries(MOMENTS).slice(0, 1)]);
+    const isReached = (): boolean =>
+      this.#lost.some(({ node }) => [...(node?.replicas() ?? [])].some(({ stateMachine }) => isMoment(stateMachine)));
+    world.run(world.nowMs + MOMENT_MS_MAX, isReached);
+    world.coverage.count(`lost quorum: during ${isReached() ? name : "other work"}`);
+    world.run(world.nowMs + random.pick([0, 1, 4]) * random.fraction());
+    world.trace.event(`lost: ${this.#lost.map((host) => host.name).join()}, while groups ${lagging.join()} lag`);
+    for (const host of this.#lost) {
+      host.installed = false;
+      host.process?.crash(random.pick(["process", "power"]));
+    }
+    this.#commits.stopRecording();
+    this.#clients.use(this.#hosts);
+    // A survivor that starts without a quorum cannot load its users.
+    if (random.chance(0.4)) for (const { process } of this.#hosts) world.after(100, () => process?.crash("process"));
+    return world.nowMs;
+  }
+
+  #recover(lostAtMs: number): Loss {
+    const [world, never] = [this.#world, Number.POSITIVE_INFINITY];
+    world.run(world.nowMs + this.#random.between(200, 3_000));
+    const operator = new RecoveryOperator(world, this.#hosts);
+    operator.recover(this.#lost.map(({ name }) => name));
+    const keptUntil = new Map<GroupId, number>();
+    for (const { group, kind, survivor } of operator.plan?.groups ?? []) {
+      world.coverage.count(`lost quorum: ${group === META_GROUP ? "meta group" : "shard"} ${kind}`);
+      if (kind !== "intact") keptUntil.set(group, survivor ? this.#commits.firstLostMs(group, survivor.last) : 0);
+    }
+    const { plan } = this.#cluster;
+    const { coordinator, recovery } = this.#map;
+    const allUntilMs = Math.min(...plan.shards.map(({ group }) => keptUntil.get(group) ?? never));
+    const emptied = recovery?.emptied ?? [];
+    world.coverage.count(`lost quorum: shards have lost ${allUntilMs === never ? "nothing" : "entries"}`);
+    if (allUntilMs === never && emptied.length > 0)
+      throw new Violation("a recovery loses only what no survivor has", `${JSON.stringify(emptied)} were emptied`);
+    return {
+      atMs: lostAtMs,
+      areShardsComplete: allUntilMs === never,
+      isCoordinatorComplete: (keptUntil.get(coordinator as GroupId) ?? never) === never,
+      keptUntilMs: (tag) => {
+        if (tag !== MOVING_TAG) return keptUntil.get(shardOf(plan, slotOfTag(tag))) ?? never;
+        return emptied.some((range) => isInRange(range, slotOfTag(tag))) ? 0 : allUntilMs;
+      },
+    };
+  }
+
+  /** Together they have a quorum of the old cluster. */
+  #returnLostNodes(): void {
+    for (const host of this.#lost) {
+      host.installed = true;
+      this.#launcher.start(host);
+      host.installed = false;
+    }
+    const isRefused = ({ refusal }: SimHost): boolean => refusal?.code === "SHERD_NODE_REMOVED";
+    this.#world.run(this.#world.nowMs + 10_000, () => this.#lost.every(isRefused));
+    const admitted = this.#lost.find((host) => !isRefused(host));
+    if (admitted !== undefined) throw new Violation("lost nodes are refused", `${admitted.name} is still running`);
+  }
+
+  /** An empty directory takes the name of a lost node, and every group gets a replica on it or has enough. */
+  #replaceOneNode(): void {
+    const spare = this.#cluster.spares[0] as SimHost;
+    const { name } = this.#lost[0] as SimHost;
+    let isAdmitted = false;
+    this.#operator.say(
+      `let ${spare.name} in as ${name}`,
+      (draft) => admitNode(draft, { ...spare.info, name }, CLAIM),
+      () => {
+        isAdmitted = true;
+      },
+    );
+    this.#until("the admission of a new node", () => isAdmitted);
+    spare.plan = emptyMap(this.#map.clusterId);
+    spare.installed = true;
+    this.#launcher.start(spare);
+    this.#hosts = [...this.#hosts, spare];
+    const votersOf = (group: GroupId): number =>
+      this.#hosts.filter(({ node }) => {
+        const replica = node?.replicaOf(group);
+        return replica?.stateMachine.applied.confState.voters.includes(replica.id) === true;
+      }).length;
+    const isRestored = (): boolean => placementsOf(this.#map).every(({ group }) => votersOf(group) >= 2);
+    this.#until("the copies of the replicas", isRestored, () => JSON.stringify(placementsOf(this.#map)));
+  }
+
+  /** Describes how the shards and the map differ from a finished move. */
+  #slotProblem(): string | undefined {
+    const map = this.#map;
+    if (map.reshard !== undefined) return `the map still has the order ${JSON.stringify(map.reshard)}`;
+    let slots = 0;
+    for (const { group } of allShardsOf(map)) {
+      const leader = this.#hosts.map(({ node }) => node?.replicaOf(group)).find((replica) => replica?.leads === true);
+      const report = leader?.stateMachine.slotSource?.ownership.report;
+      const isListed = ({ from, to }: { from: number; to: number }): boolean =>
+        layoutOf(map).every((listed) => listed.to < from || listed.from > to || listed.group === group);
+      if (report === undefined || report.foreign.length > 0 || !report.owned.every(isListed))
+        return `shard ${group} has ${JSON.stringify(report)}, and the map ${JSON.stringify(layoutOf(map))}`;
+      for (const { from, to } of report.owned) slots += to - from + 1;
+    }
+    return slots === SLOT_COUNT ? undefined : `the shards own ${slots} slots`;
+  }
+
+  #until(what: string, isReached: () => boolean, detail: () => string | undefined = () => ""): void {
+    const world = this.#world;
+    for (const untilMs = world.nowMs + LIVENESS_MS; !isReached(); world.run(world.nowMs + POLL_MS)) {
+      if (world.nowMs < untilMs) continue;
+      const problems = this.#hosts.map(({ name, node }) => `${name}: ${JSON.stringify(node?.status().problems)}`);
+      const situation = `${what}: not within ${LIVENESS_MS} ms. ${detail()} ${problems.join(" ")}`;
+      throw new Violation("the cluster works after a recovery", situation);
+    }
+  }
+}
+
+/** Makes the host's running process miss the Raft messages of some groups. */
+function dropRaftMessages({ node }: SimHost, isDropped: (group: GroupId) => boolean): void {
+  if (node === undefined) return;
+  const { peerEvents } = node.components;
+  const onMessage = peerEvents.onMessage.bind(peerEvents);
+  peerEvents.onMessage = (from, bytes) => {
+    const message = bytes[0] === MessageTag.raft ? decodeMessage(bytes) : undefined;
+    if (message?.tag !== MessageTag.raft || !isDropped(message.group)) onMessage(from, bytes);
+  };
+}
