@@ -118,9 +118,10 @@ class Server {
     const invalidated = new Set(listener.invalidated);
     const events = listener.events.filter((event) => !event.includes("marker-"));
     [listener.events, listener.invalidated] = [[], []];
+    const left = ((await writer.ask("KEYS *")) as RespValue[]).map(text);
     await writer.ask("FLUSHALL");
     await writer.ask("SELECT 0");
-    return { replies, events, invalidated };
+    return { replies, events, invalidated, left };
   }
 }
 
@@ -150,15 +151,9 @@ test.each([1, 5])("random commands have Valkey's events and invalidations on %d 
       withoutRepeatedMisses(shards === 1 && !letters.includes("m") ? events : byKey(events));
     const sent = `${letters}: ${commands.map((command) => command.join(" ").slice(0, 90)).join("; ")}`;
     expect.soft(inOrder(actual.events), sent).toEqual(inOrder(expected.events));
-    // Valkey also invalidates a key that a command has left as it was.
-    const changed = actual.events.filter((event) => / (new|del|set|expired|[lr]push|sadd|zadd|xadd)$/.test(event));
-    const keys = changed.map((event) => event.split(" ")[1] as string);
-    expect
-      .soft(
-        keys.filter((key) => expected.invalidated.has(key) && !actual.invalidated.has(key)),
-        sent,
-      )
-      .toEqual([]);
+    // A key that one transaction creates and deletes needs no invalidation, although Valkey sends one.
+    const missing = expected.left.filter((key) => !actual.invalidated.has(key));
+    expect.soft(missing, sent).toEqual([]);
     compared += expected.events.length;
   }
   expect(compared).toBeGreaterThan(5 * rounds.length);

@@ -3,7 +3,6 @@ import { encodeCommand } from "@sherd/client/protocol";
 import fc from "fast-check";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { latin1, latin1Bytes } from "../../base/index.ts";
-import { REDIS_COMPATIBLE_VERSION } from "../../service/admin/index.ts";
 import { commandByName, NOT_RESIDENT } from "../commands/index.ts";
 import { RedisOracle, redisVersion } from "../commands/testing/redis.ts";
 import { Rows } from "../commands/testing/rows.ts";
@@ -88,7 +87,7 @@ test("intended differences from Redis", () => {
   // Redis 7.2 prints the shortest representation of a double, and 7.0 prints 17 digits.
   expect(ours("return {double=3.1}", 2)).toBe("$3\r\n3.1\r\n");
   expect(ours("return {double=3.1}", 3)).toBe(",3.1\r\n");
-  expect(ours("return redis.REDIS_VERSION", 2)).toBe(`$5\r\n${REDIS_COMPATIBLE_VERSION}\r\n`);
+  expect(ours("return redis.REDIS_VERSION", 2)).toBe("$5\r\n7.2.0\r\n");
 });
 
 describe.skipIf(version === undefined)("scripts behave as in Redis", () => {

@@ -4,8 +4,11 @@ import { type StatusModel, statusNumbers } from "../../node/index.ts";
 import { constantFields } from "./info-constants.ts";
 import type { AdminSources, Caller } from "./sources.ts";
 
-/** The version of Redis whose commands and replies sherd follows. Client libraries enable features based on it. */
-export const REDIS_COMPATIBLE_VERSION = "7.2.0";
+/**
+ * The version of Redis whose commands and replies sherd follows. Client libraries enable features based on it: redis-py
+ * refuses client-side caching below 7.4.
+ */
+export const REDIS_COMPATIBLE_VERSION = "7.4.0";
 
 type Field = readonly [name: string, value: string | number];
 

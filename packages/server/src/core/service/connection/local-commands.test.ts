@@ -38,7 +38,7 @@ test("HELLO describes the node, and changes the protocol only if all arguments a
   expect(client.ask("CLIENT", "GETNAME")).toBe("worker");
   expect((client.ask("HELLO") as { proto: number }).proto).toBe(3);
   const flat = client.ask("HELLO", "2") as Shown[];
-  expect(flat.slice(0, 6)).toEqual(["server", "redis", "version", "7.2.0", "proto", 2]);
+  expect(flat.slice(0, 6)).toEqual(["server", "redis", "version", "7.4.0", "proto", 2]);
   expect(client.ask("HELLO", "4")).toBe("-NOPROTO unsupported protocol version");
   expect(client.ask("HELLO", "x")).toBe("-ERR Protocol version is not an integer or out of range");
   expect(client.ask("HELLO", "3", "SETNAME")).toBe("-ERR Syntax error in HELLO option 'SETNAME'");
@@ -120,7 +120,7 @@ test("INFO has Redis' sections, with accurate values", () => {
   for (const line of ["loading:0", "cluster_enabled:1", "connected_clients:1", "db0:keys=1,expires=0,avg_ttl=0"]) {
     expect(info.split("\r\n")).toContain(line);
   }
-  expect(info).toContain("# Server\r\nredis_version:7.2.0\r\n");
+  expect(info).toContain("# Server\r\nredis_version:7.4.0\r\n");
   expect(client.ask("INFO", "Keyspace")).toBe("# Keyspace\r\ndb0:keys=1,expires=0,avg_ttl=0\r\n");
   expect(client.ask("INFO", "nosuch")).toBe("");
   expect(client.ask("DBSIZE")).toBe(1);
