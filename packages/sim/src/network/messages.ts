@@ -6,6 +6,8 @@ import type { SimNetwork } from "./network.ts";
 
 /** The maximum extra delay of a reordered message. */
 const REORDER_MS_MAX = 60;
+/** Changed keys have a lower queue limit than other messages, so they are dropped more often. */
+const CHANGES_LOSS_FACTOR = 10;
 /** A Raft message has a u8 tag, a u32 group, and an eraftpb.Message, whose first field is its type. */
 const GROUP_AT = 1;
 const TYPE_AT = 6;
@@ -40,7 +42,8 @@ export function faultyLinks(
   return {
     send(to, message) {
       const { lossProbability, reorderProbability, duplicateProbability } = network.options;
-      if (random.chance(lossProbability)) return world.coverage.count("message lost");
+      const factor = message[0] === MessageTag.changes ? CHANGES_LOSS_FACTOR : 1;
+      if (random.chance(factor * lossProbability)) return world.coverage.count("message lost");
       if (message[0] === MessageTag.forwardReply && network.repliesLostTo.has(to))
         return world.coverage.count("reply lost");
       const raft = message[0] === MessageTag.raft;

@@ -83,8 +83,9 @@ export class CachingClient extends PushClient {
         for (const [at, one] of keys.entries()) this.#store(one, values[at]);
       });
     } else if (kind === 3) {
-      // The value that this transaction reads is outdated when its reply arrives.
-      send([...caching, ["multi"], ["get", key], counters.increment(key), ["exec"]], (items) => {
+      // The value that this transaction reads is outdated when its reply arrives. If it spans shards, the
+      // invalidation comes first.
+      send([...caching, ["multi"], ["get", key], ...keys.map((one) => counters.increment(one)), ["exec"]], (items) => {
         store(items);
         counters.acknowledge(key, items[1]);
       });
