@@ -9,14 +9,14 @@ import {
 } from "../../replication/messages/index.ts";
 import { ChangeReceiver, FEED_SILENCE_MS } from "./change-receiver.ts";
 
-const LEADER = 2 as NodeId;
+const LEADER = "leader" as NodeId;
 const STATUS = { stream: 5, sequence: 0, polledMs: 1_000, slots: [{ from: 0, to: SLOT_COUNT - 1 }] };
 const BATCH = { stream: 5, sequence: 1, isAllChanged: false, keys: [["a", 7] as const] };
 
 function covered() {
   const clock = { nowMs: 1_000 };
   const heard: string[] = [];
-  const map = { current: { nodes: new Map() } } as CurrentMap;
+  const map = { current: { nodes: new Map() } } as unknown as CurrentMap;
   const receiver = new ChangeReceiver({ env: { monotonicMs: () => clock.nowMs }, map, send: () => {} });
   receiver.renew();
   receiver.onStatus(LEADER, STATUS);
