@@ -61,7 +61,11 @@ async function using<Servers extends { stop(): Promise<void> }, Result>(
   const data = mkdtempSync(join(tmpdir(), "sherd-bench-"));
   try {
     const servers = await start(data);
-    return await use(servers).finally(() => servers.stop());
+    try {
+      return await use(servers);
+    } finally {
+      await servers.stop();
+    }
   } finally {
     rmSync(data, { recursive: true, force: true });
   }
