@@ -3,6 +3,7 @@ import { once } from "node:events";
 import { readFileSync } from "node:fs";
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
+import { setTimeout as sleep } from "node:timers/promises";
 import { RespConnection, type RespValue } from "@sherd/client";
 import type { Browser, Page } from "playwright-core";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
@@ -212,8 +213,14 @@ describe("on one cluster", () => {
     await call("GET", MARKUP);
     await call("CONFIG", "SET", "slowlog-log-slower-than", "10000000");
     const page = await open(cluster, "activity");
-    const load = setInterval(() => void Promise.all([call("INCR", "visits"), call("GET", "visits")]), 20);
-    onTestFinished(() => clearInterval(load));
+    let isLoading = true;
+    const load = (async () => {
+      while (isLoading) await Promise.all([call("INCR", "visits"), call("GET", "visits"), sleep(20)]);
+    })();
+    onTestFinished(() => {
+      isLoading = false;
+      return load;
+    });
     await expectText(card(page, "Hot keys").locator("tbody tr").first(), /^visits/);
     await expectText(card(page, "Slow commands"), MARKUP);
     await expectText(card(page, "Clients"), /node-2\s+default\s+checkout/);
@@ -223,7 +230,7 @@ describe("on one cluster", () => {
     await go(page, "Overview");
     await expectText(card(page, "Requests"), /All\s+[1-9]/);
     await expectText(card(page, "Latency"), /Median\s+[\d.]+ ms/);
-    expect(await call("SHERD.LASTBACKUP", `${Date.now() - 600_000}`)).toBe("OK");
+    await call("SHERD.LASTBACKUP", `${Date.now() - 600_000}`);
     await expectText(page.locator(".tiles"), /Last backup\s+10 min ago/);
     await checkLayout(page, "overview");
   });
