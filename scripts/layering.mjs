@@ -22,6 +22,7 @@ const mayImport = {
   wal: ["env", "raft"],
   store: ["env"],
   btree: [],
+  rdb: [],
   commands: ["env", "store", "btree", "rdb"],
   acl: ["commands"],
   scripting: ["admission", "commands", "acl", "resp"],
@@ -60,8 +61,9 @@ const mayImport = {
   tracking: ["commands", "state-machine", "node", "pubsub"],
   keyspace: ["admission", "commands", "state-machine", "cluster", "node"],
   dispatch: ["commands", "acl", "admission", "state-machine", "cluster", "node", "keyspace"],
-  "admin/settings": ["cluster", "commands", "pubsub", "statistics"],
+  "admin/settings": ["rdb", "cluster", "commands", "pubsub", "statistics"],
   admin: [
+    "rdb",
     "recovery",
     "commands",
     "acl",

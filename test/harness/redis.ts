@@ -1,4 +1,4 @@
-import { spawn } from "node:child_process";
+import { spawn, spawnSync } from "node:child_process";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -9,15 +9,18 @@ import { onTestFinished } from "vitest";
 export interface RedisServer {
   readonly port: number;
   readonly connection: RespConnection;
+  /** The working directory, which is deleted when the test finishes. */
+  readonly directory: string;
 }
 
 /**
- * Starts an empty Redis server without persistence on a loopback port. The server is stopped when the test finishes.
+ * Starts a Redis server on a loopback port, by default empty and without persistence. The server is stopped when the
+ * test finishes.
  */
-export async function startRedis(program = "redis-server"): Promise<RedisServer> {
+export async function startRedis(program = "redis-server", options: readonly string[] = []): Promise<RedisServer> {
   const [port] = (await freePorts(1)) as [number];
   const directory = mkdtempSync(join(tmpdir(), "sherd-redis-"));
-  const args = ["--port", `${port}`, "--bind", "127.0.0.1", "--save", "", "--appendonly", "no"];
+  const args = ["--port", `${port}`, "--bind", "127.0.0.1", "--save", "", "--appendonly", "no", ...options];
   const server = spawn(program, args, { cwd: directory, stdio: ["ignore", "pipe", "inherit"] });
   const ended = new Promise<void>((resolve) => server.once("close", () => resolve()));
   onTestFinished(async () => {
@@ -36,5 +39,14 @@ export async function startRedis(program = "redis-server"): Promise<RedisServer>
   });
   const connection = await RespConnection.open({ host: "127.0.0.1", port });
   onTestFinished(() => connection.destroy());
-  return { port, connection };
+  return { port, connection, directory };
 }
+
+/** The servers that the long suites exchange data with. SHERD_TEST_REDIS names a further one, such as a Redis 8. */
+export const REDIS_PROGRAMS: readonly string[] = [
+  "redis-server",
+  "valkey-server",
+  process.env["SHERD_TEST_REDIS"] ?? [],
+]
+  .flat()
+  .filter((program) => spawnSync(program, ["--version"]).status === 0);

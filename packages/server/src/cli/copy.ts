@@ -5,13 +5,14 @@ import type { Existing, Sink, Store } from "./data/index.ts";
 import { parseEndpoint } from "./endpoint.ts";
 import { addExistingOptions, type ExistingOptions, existingOf } from "./existing.ts";
 import { EXIT, type ExitCode, runSubcommand } from "./exit.ts";
+import { addMigrationOptions, isMigration, type MigrationOptions, migrate } from "./migration.ts";
 import type { RespAddress } from "./options.ts";
 import { startProgress } from "./progress.ts";
 import { addTlsOptions, clientTls, type TlsOptions } from "./tls-options.ts";
-import { addTransferOptions, retryOptionsOf, type TransferOptions, withProgress } from "./transfer.ts";
+import { addTransferOptions, retryOptionsOf, withProgress } from "./transfer.ts";
 
 /** The TLS and credential options exist once for each side, with names such as `fromUser`. */
-interface CopyOptions extends ExistingOptions, TransferOptions {
+interface CopyOptions extends ExistingOptions, MigrationOptions {
   readonly from: string;
   readonly to: string;
   readonly [option: string]: unknown;
@@ -26,9 +27,12 @@ export function register(program: Command): void {
       "any node of the source (sherd, Redis or Redis Cluster): host:port, or redis[s]://user:password@host:port/database",
     )
     .requiredOption("--to <address>", "any node of the target, in the same forms");
-  addTransferOptions(addExistingOptions(command));
+  addTransferOptions(addMigrationOptions(addExistingOptions(command)));
   for (const side of ["from", "to"] as const) addTlsOptions(addCredentialOptions(command, side), side);
-  command.action((options: CopyOptions) => runSubcommand(() => copyKeys(options)));
+  command.action((options: CopyOptions) => {
+    if (!isMigration(options, command)) return runSubcommand(() => copyKeys(options));
+    return runSubcommand(() => migrate(addressOf(options, "from"), addressOf(options, "to"), options));
+  });
 }
 
 /** An option takes precedence over the URL, and the URL over the environment. */

@@ -1,5 +1,7 @@
 import { type Command, Option } from "commander";
-import type { ExportSource } from "./data/index.ts";
+import { SherdError } from "../core/base/index.ts";
+import { RDB_TARGETS, type RdbTarget } from "../core/rdb/index.ts";
+import type { ExportFormat, ExportSource } from "./data/index.ts";
 import { EXIT, type ExitCode, runSubcommand } from "./exit.ts";
 import { compressOption, type ExportingOptions, usersOption, withSource, withStore, writeSource } from "./exporting.ts";
 import { stoppable } from "./interrupt.ts";
@@ -9,15 +11,27 @@ import { addTransferOptions } from "./transfer.ts";
 interface ExportOptions extends ExportingOptions {
   readonly requireSnapshot?: true;
   readonly data?: readonly string[];
+  readonly format?: "jsonl" | "rdb";
+  readonly rdbTarget?: RdbTarget;
 }
 
 export function register(program: Command): void {
   addTransferOptions(addRespOptions(program.command("export")))
     .description("write a snapshot of all keys with their values and TTLs; exit code 1 if keys were left out")
     .argument("[file]", "replaced only when the export is finished; - is standard output", "-")
+    .addOption(
+      new Option("--format <name>", "(default: rdb for a name with .rdb, otherwise jsonl)").choices(["jsonl", "rdb"]),
+    )
+    .addOption(
+      new Option(
+        "--rdb-target <server>",
+        "who loads the RDB file; TTLs of hash fields need redis or valkey (default: any)",
+      ).choices(RDB_TARGETS),
+    )
     .addOption(usersOption())
     .addOption(compressOption("(default: by the end of the file's name, such as .gz or .zst)"))
     .option("--require-snapshot", "fail if the store gives no snapshot, instead of reading its keys one by one")
+    .addOption(new Option("--only-this-address").hideHelp())
     .addOption(
       new Option(
         "--data <directory>",
@@ -49,13 +63,32 @@ async function exportStopped(directories: readonly string[], file: string, optio
   return stoppable(stop, () => exportSource(open, file, options));
 }
 
+const isRdbExport = (file: string, { format }: ExportOptions): boolean =>
+  format === undefined ? /\.rdb(\.\w+)?$/.test(file) : format === "rdb";
+
+/** Undefined stands for JSON lines. */
+async function formatOf(file: string, options: ExportOptions): Promise<ExportFormat | undefined> {
+  const isRdb = isRdbExport(file, options);
+  if (isRdb && options.users === true)
+    throw new SherdError("SHERD_CONFIG_INVALID", "An RDB file cannot hold the users of --users.");
+  if (!isRdb && options.rdbTarget !== undefined)
+    throw new SherdError("SHERD_CONFIG_INVALID", "--rdb-target needs --format rdb.");
+  return isRdb ? (await import("./rdb/index.ts")).rdbFormat(options.rdbTarget ?? "any") : undefined;
+}
+
 async function exportStore(file: string, options: ExportOptions): Promise<ExitCode> {
   const data = await import("./data/index.ts");
   const requiresSnapshot = options.requireSnapshot === true ? "always" : undefined;
   // Standard output needs no cleanup, and a write to it may block forever, so there a signal simply ends the process.
-  return withStore(options, file !== data.STANDARD, (store) =>
-    exportSource(() => data.openSource(store, { users: options.users, requiresSnapshot }), file, options),
-  );
+  return withStore(options, file !== data.STANDARD, (store) => {
+    // The SCAN of Redis may return a key twice, and no server loads a file that has a key twice.
+    if (isRdbExport(file, options) && store.topology.kind !== "sherd")
+      throw new SherdError(
+        "SHERD_CONFIG_INVALID",
+        `${store.name} is not a sherd. Get its RDB file with \`redis-cli --rdb\`.`,
+      );
+    return exportSource(() => data.openSource(store, { users: options.users, requiresSnapshot }), file, options);
+  });
 }
 
 async function exportSource(
@@ -65,9 +98,10 @@ async function exportSource(
 ): Promise<ExitCode> {
   const data = await import("./data/index.ts");
   const startedMs = performance.now();
+  const format = await formatOf(file, options);
   const mayRepeat = await data.namingFile(file, async () => data.isReplaceable(file));
   const { keys, leftOut, divertedTo, note } = await withSource(open, mayRepeat, async (source) => ({
-    ...(await writeSource(source, file, { compression: options.compress })),
+    ...(await writeSource(source, file, { compression: options.compress, format })),
     note: source.note,
   }));
 

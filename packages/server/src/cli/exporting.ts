@@ -10,6 +10,7 @@ import { retryOptionsOf, type TransferOptions, withProgress } from "./transfer.t
 
 export interface ExportingOptions extends RespOptions, TransferOptions {
   readonly users?: true;
+  readonly onlyThisAddress?: true;
   readonly compress?: Compression | "none";
 }
 
@@ -28,7 +29,10 @@ export async function withStore<T>(
   body: (store: Store) => Promise<T>,
 ): Promise<T> {
   const data = await import("./data/index.ts");
-  const store = await data.Store.open(respAddress(options), retryOptionsOf(options));
+  const store = await data.Store.open(
+    { ...respAddress(options), isOnlyRoute: options.onlyThisAddress },
+    retryOptionsOf(options),
+  );
   let isInterrupted = false;
   const stop = (): void => {
     isInterrupted = true;

@@ -1,40 +1,101 @@
 import type { Command } from "commander";
-import type { StoredScripts } from "./data/index.ts";
+import type { ExportHandlers, ExportSummary, Store, StoredScripts } from "./data/index.ts";
 import { addExistingOptions, type ExistingOptions, existingOf } from "./existing.ts";
 import { EXIT, type ExitCode, runSubcommand } from "./exit.ts";
 import { addRespOptions, type RespOptions, respAddress } from "./options.ts";
 import { startProgress } from "./progress.ts";
-import { addTransferOptions, retryOptionsOf, type TransferOptions } from "./transfer.ts";
+import type { RedisInput } from "./rdb/index.ts";
+import { addTransferOptions, retryOptionsOf, skipUnsupportedOption, type TransferOptions } from "./transfer.ts";
 
 interface ImportOptions extends RespOptions, ExistingOptions, TransferOptions {
   readonly users?: true;
+  readonly skipUnsupported?: true;
 }
 
 export function register(program: Command): void {
   addTransferOptions(addExistingOptions(addRespOptions(program.command("import"))))
-    .description("store all keys of an export; an interrupted import can be run again")
-    .argument("[file]", "an export or a backup, compressed or not; - is standard input", "-")
+    .description(
+      "store all keys of an export, an RDB file or an append-only file; an interrupted import can be run again",
+    )
+    .argument("[file]", "a file, compressed or not, or the append-only directory of a Redis; - is standard input", "-")
     .option("--users", "also create or replace the ACL users that the file has")
+    .addOption(skipUnsupportedOption("in a file of Redis: "))
     .action((file: string, options: ImportOptions, command: Command) => {
       if (file === "-" && process.stdin.isTTY) {
         command.error("error: name a file, or pipe one to standard input", { exitCode: EXIT.error });
       }
-      return runSubcommand(() => importKeys(file, options));
+      return runSubcommand(() => importFile(file, options));
     });
 }
 
-async function importKeys(file: string, options: ImportOptions): Promise<ExitCode> {
-  const data = await import("./data/index.ts");
+async function importFile(file: string, options: ImportOptions): Promise<ExitCode> {
+  const [data, rdb] = [await import("./data/index.ts"), await import("./rdb/index.ts")];
   const startedMs = performance.now();
   const store = await data.Store.open(respAddress(options), retryOptionsOf(options));
+  const job = { store, options, startedMs };
+  try {
+    if (await data.namingFile(file, async () => rdb.isAppendOnlyDirectory(file)))
+      return await importRedis(job, await rdb.openAppendOnlyDirectory(file));
+    await data.backups.checkChecksum(file);
+    const input = await data.openInput(file);
+    if (rdb.isRedisFile(input)) return await importRedis(job, await rdb.openRedisFile(input));
+    return await importKeys(job, (handlers) => data.readInput(input, handlers), "missing from this incomplete export");
+  } finally {
+    store.destroy();
+  }
+}
+
+interface Job {
+  readonly store: Store;
+  readonly options: ImportOptions;
+  readonly startedMs: number;
+}
+
+/** A snapshot alone is imported like an export. Commands after it must be replayed. */
+async function importRedis(job: Job, input: RedisInput): Promise<ExitCode> {
+  const [data, replay] = [await import("./data/index.ts"), await import("./replay/index.ts")];
+  const notify = (text: string): void => void process.stdout.write(text);
+  const options = {
+    name: input.name,
+    scope: { only: undefined },
+    skipsUnsupported: job.options.skipUnsupported === true,
+    notify,
+  };
+  try {
+    const found = await replay.survey(input, options);
+    if (found.isTruncated) notify(`${input.name} ends with an unfinished command or transaction, which is ignored.\n`);
+    if (found.commands === 0)
+      return await importKeys(job, (handlers) => replay.readSnapshot(input, found, handlers, notify), "left out");
+    const keys = found.snapshot?.keys ?? 0;
+    const progress = startProgress("import", keys + found.commands);
+    const omissions = await replay
+      .replayFile(job.store, input, found, { ...options, onProgress: (done) => progress.update(done) })
+      .finally(() => progress.stop());
+    const seconds = ((performance.now() - job.startedMs) / 1000).toFixed(1);
+    notify(
+      `imported a snapshot of ${data.countOfKeys(keys)} and ${found.commands.toLocaleString("en")} commands (${seconds} s)\n`,
+    );
+    if (omissions > 0) notify(`left out: ${omissions.toLocaleString("en")} keys or commands\n`);
+    return omissions === 0 ? EXIT.ok : EXIT.no;
+  } finally {
+    await input.close();
+  }
+}
+
+/** `label` describes the keys that `read` reports as left out. */
+async function importKeys(
+  { store, options, startedMs }: Job,
+  read: (handlers: ExportHandlers) => Promise<ExportSummary>,
+  label: string,
+): Promise<ExitCode> {
+  const data = await import("./data/index.ts");
   let progress = startProgress("import", undefined);
   try {
-    await data.backups.checkChecksum(file);
     const writer = await data.Writer.open(store, existingOf(options));
     let done = 0;
     let scripts: StoredScripts = { texts: [] };
     const [libraries, users]: [Uint8Array[], string[]] = [[], []];
-    const { leftOut } = await data.readExport(file, {
+    const { leftOut } = await read({
       onChecked(keys) {
         progress.stop();
         progress = startProgress("import", keys);
@@ -60,11 +121,10 @@ async function importKeys(file: string, options: ImportOptions): Promise<ExitCod
     report += data.describeScripts(scripts) + data.describeFunctions(functions) + data.describeWritten(written);
     if (options.users === true) report += data.describeUsers(users.length) || "The file has no users.\n";
     else if (users.length > 0) report += "The file also has ACL users, which --users imports.\n";
-    process.stdout.write(report + data.describeLeftOut(leftOut, "missing from this incomplete export"));
+    process.stdout.write(report + data.describeLeftOut(leftOut, label));
     const differs = existingOf(options) === "compare" && (functions.differing?.length ?? 0) > 0;
     return data.isComplete(written) && leftOut.isEmpty && !differs ? EXIT.ok : EXIT.no;
   } finally {
     progress.stop();
-    store.destroy();
   }
 }

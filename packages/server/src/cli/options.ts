@@ -11,6 +11,8 @@ export interface RespAddress {
   readonly credentials?: Credentials | undefined;
   /** The default is 0. */
   readonly database?: number | undefined;
+  /** All commands go to this address, and none to the addresses that a sherd cluster announces. */
+  readonly isOnlyRoute?: boolean | undefined;
 }
 
 /** The address and protocol that a subcommand connects to. */

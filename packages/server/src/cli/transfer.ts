@@ -1,4 +1,4 @@
-import type { Command } from "commander";
+import { type Command, Option } from "commander";
 import type { RetryOptions, Sink } from "./data/index.ts";
 import { integerIn } from "./options.ts";
 import type { Progress } from "./progress.ts";
@@ -19,6 +19,12 @@ export const addTransferOptions = (command: Command): Command =>
     "give up when a store is unavailable for this long",
     integerIn(1, TIMEOUT_S_MAX),
     TIMEOUT_S,
+  );
+
+export const skipUnsupportedOption = (when: string): Option =>
+  new Option(
+    "--skip-unsupported",
+    `${when}leave out the values and commands that sherd does not support, instead of failing`,
   );
 
 export const retryOptionsOf = ({ timeout }: TransferOptions): RetryOptions => ({

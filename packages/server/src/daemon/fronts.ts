@@ -8,6 +8,7 @@ import {
   GrpcStatistics,
   type Listen,
   MetricsPage,
+  nodeTransfers,
   processFacts,
   startGrpc,
   startHttp,
@@ -47,7 +48,18 @@ export async function openFronts(config: NodeConfig, node: Node, tls: NodeTls, b
     logger.warn({ component: "front", error: error.message }, "a connection could not be accepted");
   const at = (port: number): Listen => ({ host: config.listenHost, port, onError, tls: tls.clients });
   const facts = processFacts(VERSION, { directory: config.dataDirectory, debugCommand: config.debugCommand ?? "no" });
-  const connections = new Connections(node, { ...facts, tls: tls.clients !== undefined, budget, budgetUse });
+  const transfers = nodeTransfers({
+    connections: () => connections,
+    tls: tls.clients,
+    onExportFailed: (error) => logger.warn({ component: "front", error }, "the export for SYNC failed"),
+  });
+  const connections: Connections = new Connections(node, {
+    ...facts,
+    transfers,
+    tls: tls.clients !== undefined,
+    budget,
+    budgetUse,
+  });
   const { access } = connections;
   const grpc = new GrpcStatistics();
   const metrics = new MetricsPage({

@@ -11,4 +11,4 @@ export { type CallOptions, type FinishedCall, GrpcStatistics, startGrpc } from "
 export { type FurtherRoutes, openHttp, startHttp } from "./http/index.ts";
 export type { Front, Listen } from "./listen.ts";
 export { MetricsPage } from "./metrics/index.ts";
-export { processFacts, startResp } from "./resp/index.ts";
+export { nodeTransfers, processFacts, startResp } from "./resp/index.ts";

@@ -26,3 +26,4 @@ export const USUAL: CommandNames = list(
   `${KEYS} set setex getset append incr mget mset msetnx setrange bitop hset hdel hgetall rpush lpop ltrim sadd srem zadd zrem`,
 );
 export const STRINGS: CommandNames = list("set get append setrange setbit getbit bitfield bitop getex copy del rename");
+export const RESTORES: CommandNames = list("restore dump hset rpush sadd zadd xadd copy del rename");

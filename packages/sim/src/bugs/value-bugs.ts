@@ -40,6 +40,19 @@ export const fieldsByLocalClock: Sabotage = {
   },
 };
 
+/** RESTORE adds its TTL to the local clock of the host that applies the entry. */
+export const restoreByLocalClock: Sabotage = {
+  commands: (commandOf, wallMs) => (opcode) => {
+    const spec = commandOf(opcode);
+    const { run } = spec ?? {};
+    if (spec === undefined || run === undefined || spec.name !== "restore") return spec;
+    return {
+      ...spec,
+      run: (context, slot, args) => run(replaceMethods(context, { nowMs: Math.floor(wallMs()) }), slot, args),
+    };
+  },
+};
+
 /** Some hosts do not write a new page of a set. */
 export const pageForgotten: Sabotage = family("set", (values, wallMs) => ({
   putPage: (...page) => (Math.floor(wallMs()) % 8 > 0 ? values.putPage(...page) : undefined),

@@ -1,5 +1,5 @@
 import type { Bug } from "./bug.ts";
-import { FIELD_EXPIRY, HASHES, LISTS, SETS, SORTED_SETS, STREAMS, STRINGS } from "./command-names.ts";
+import { FIELD_EXPIRY, HASHES, LISTS, RESTORES, SETS, SORTED_SETS, STREAMS, STRINGS } from "./command-names.ts";
 import { fieldExpiryIndexLost } from "./keyspace-bugs.ts";
 import { changedInFlush, versionKept } from "./store-bugs.ts";
 import {
@@ -11,6 +11,7 @@ import {
   lastIdForgotten,
   pageForgotten,
   pagesLeaked,
+  restoreByLocalClock,
   stringEditLost,
   stringMapForgotten,
   unlinkedPagesKept,
@@ -68,6 +69,15 @@ export const valueBugs: readonly Bug[] = [
     profile: "clocks",
     commandNames: FIELD_EXPIRY,
     foundBySeed: 9n,
+  },
+  {
+    name: "restore-by-local-clock",
+    what: "RESTORE computes a key's expiry time from the local clock of the replica's host",
+    make: () => restoreByLocalClock,
+    profile: "calm",
+    commandNames: RESTORES,
+    startsNew: true,
+    foundBySeed: 1n,
   },
   {
     name: "field-expiry-index-lost",

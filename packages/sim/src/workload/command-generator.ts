@@ -1,6 +1,7 @@
 import { allCommands } from "sherd/core/execution/commands";
 import type { Random } from "../world/index.ts";
 import { SCRIPTS, scriptName } from "./scripts.ts";
+import { SERIALIZATION_ARGUMENTS } from "./serialization-arguments.ts";
 import { STREAM_ARGUMENTS } from "./stream-arguments.ts";
 import { TYPE_ARGUMENTS } from "./type-arguments.ts";
 import { VALUE_ARGUMENTS } from "./value-arguments.ts";
@@ -156,6 +157,7 @@ const CONDITIONS = [["nx"], ["xx"], ["gt"], ["lt"]] as const;
 const ARGUMENTS: Readonly<Record<string, Arguments>> = {
   ...VALUE_ARGUMENTS,
   ...STREAM_ARGUMENTS,
+  ...SERIALIZATION_ARGUMENTS,
   ...TYPE_ARGUMENTS,
   append: keyAndValue,
   bitcount: (draw) => [draw.key(), ...draw.maybe([draw.place()])],

@@ -5,11 +5,14 @@ import { join } from "node:path";
 import { beforeEach, expect, onTestFinished, test, vi } from "vitest";
 import { COMPRESSIONS, compressionOfContent } from "./compression.ts";
 import { digestOf } from "./digest.ts";
-import { checkExport, readExport } from "./read-file.ts";
+import { openInput } from "./input.ts";
+import { checkExport, type ExportHandlers, readInput } from "./read-file.ts";
 import type { DataRecord } from "./record.ts";
 import { describeLeftOut } from "./report.ts";
 import { ChunkedValue } from "./value.ts";
 import { writeExport } from "./write-file.ts";
+
+const readExport = async (path: string, handlers: ExportHandlers) => readInput(await openInput(path), handlers);
 
 let directory = "";
 let path = "";

@@ -18,18 +18,23 @@
  * It does not delete keys, follow writes that happen after it has read a key, or parse options.
  */
 export * as backups from "./backups.ts";
+export { Budget } from "./budget.ts";
 export { COMPRESSIONS, type Compression, compressionOfName } from "./compression.ts";
-export { databasesOf, totalKeys } from "./databases.ts";
+export { databasesOf, databasesToRead, totalKeys } from "./databases.ts";
+export { digestOf } from "./digest.ts";
 export { type ExportSource, openSource, type SourceOptions } from "./export-source.ts";
 export { type Extras, NO_EXTRAS } from "./extras.ts";
-export { namingFile, STANDARD } from "./file-errors.ts";
+export { fileError, namingFile, STANDARD } from "./file-errors.ts";
 export { describeFunctions, readFunctions, type StoredFunctions, storeFunctions } from "./functions.ts";
-export { SNAPSHOT_ATTEMPTS_MAX } from "./limits.ts";
+export { type Input, openInput } from "./input.ts";
+export { SCRIPT_COMMAND_WORDS_MAX, SNAPSHOT_ATTEMPTS_MAX } from "./limits.ts";
 export { PageLoader, type PageRef } from "./page-loader.ts";
-export { readExport } from "./read-file.ts";
+export { Reader } from "./read.ts";
+export { type ExportHandlers, type ExportSummary, readInput } from "./read-file.ts";
 export { readRows, type StoredKey } from "./read-rows.ts";
 export { readDatabase, readStore } from "./read-store.ts";
-export type { Sink } from "./record.ts";
+export { type DataRecord, type KeyName, LeftOut, type LeftOutKey, type Sink } from "./record.ts";
+export { bulksOf, type Command, type Fields, firstError, listOf, textOf, type Word } from "./replies.ts";
 export {
   countOfKeys,
   describeLeftOut,
@@ -39,11 +44,24 @@ export {
   isComplete,
   pace,
 } from "./report.ts";
-export type { RetryOptions } from "./retrier.ts";
+export { outageOf, type RetryOptions } from "./retrier.ts";
+export { scanAllKeys } from "./scan.ts";
 export { readScripts, type StoredScripts, storeScripts } from "./scripts.ts";
+export { keyInSlot } from "./slot-keys.ts";
+export { Source } from "./source.ts";
 export { Store } from "./store.ts";
+export { type Entry, type Pending, stepsOf } from "./stream-steps.ts";
 export { storeUsers } from "./users.ts";
-export { type Existing, Writer } from "./write.ts";
+export {
+  bytesOfItem,
+  ChunkedValue,
+  disposeValue,
+  fieldExpiryOf,
+  type Item,
+  type Value,
+  withFieldExpiry,
+} from "./value.ts";
+export { EXPIRY_TOLERANCE_MS, type Existing, Writer } from "./write.ts";
 export {
   type ExportFileOptions,
   type ExportFormat,

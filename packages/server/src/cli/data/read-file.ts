@@ -21,27 +21,16 @@ export interface ExportSummary {
   readonly leftOut: LeftOut;
 }
 
-/** Reads an input to its end. Without handlers it only validates. */
-type FormatReader = (input: Input, handlers: ExportHandlers | undefined) => Promise<ExportSummary>;
-
-/** Chooses the format by the input's first bytes. */
-const readerOf =
-  (_input: Input): FormatReader =>
-  (input, handlers) =>
-    readLines(input.open(), input.name, handlers);
-
 /** Validates a file without delivering anything. */
 export async function checkExport(path: string): Promise<ExportSummary> {
   const input = await openInput(path);
-  return readerOf(input)(input, undefined);
+  return readLines(input.open(), input.name, undefined);
 }
 
 /** Delivers the contents of an export. A regular file is validated first; a pipe can be read only once. */
-export async function readExport(path: string, handlers: ExportHandlers): Promise<ExportSummary> {
-  const input = await openInput(path);
-  const read = readerOf(input);
-  if (input.isRepeatable) handlers.onChecked((await read(input, undefined)).keys);
-  return read(input, handlers);
+export async function readInput(input: Input, handlers: ExportHandlers): Promise<ExportSummary> {
+  if (input.isRepeatable) handlers.onChecked((await readLines(input.open(), input.name, undefined)).keys);
+  return readLines(input.open(), input.name, handlers);
 }
 
 async function readLines(

@@ -66,6 +66,7 @@ export class Store {
 
   static async #open(address: RespAddress, retrier: Retrier): Promise<Store> {
     const topology = await topologyOf(address, retrier);
+    if (address.isOnlyRoute === true && topology.kind === "sherd") return new Store(address, topology, retrier);
     const unreachable = await firstUnreachable(topology.slots, address);
     if (unreachable !== undefined && topology.kind === "cluster") throw unreachable;
     const store = new Store(address, topology, retrier);

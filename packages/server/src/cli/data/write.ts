@@ -35,7 +35,7 @@ export interface Written {
 /**
  * Servers before Redis 7 report expiry times relative to their clock, so the same time may read slightly differently.
  */
-const EXPIRY_TOLERANCE_MS = 1_000;
+export const EXPIRY_TOLERANCE_MS = 1_000;
 
 /**
  * Writes records to a store, several at a time. Each key appears atomically with its whole value and its expiry time.

@@ -99,6 +99,14 @@ export const errorCatalogue = {
     "The replicas of a shard have restarted or were replaced during the export, or it stood still for 5 minutes. Run the command again.",
   SHERD_BACKUP_CORRUPT:
     "The backup differs from what was written. Check the disk, and use another backup. `sherd backup --verify DIRECTORY` checks them all.",
+  SHERD_RDB_INVALID:
+    "The file of Redis is corrupt, truncated or of an unknown version. Check it with redis-check-rdb or redis-check-aof.",
+  SHERD_RDB_UNSUPPORTED:
+    "The source has data or commands that sherd does not support. Remove them there, or leave them out with --skip-unsupported (docs/run/migrate.md).",
+  SHERD_RDB_INCOMPLETE: "An RDB file cannot say that it lacks something, so the export was not finished.",
+  SHERD_FOLLOW_REFUSED:
+    "Following needs a Redis or Valkey that accepts replicas, and a user with +psync +replconf +info. Otherwise stop the writers and use `sherd copy` without --follow.",
+  SHERD_REPLAY_STOPPED: "No write was applied twice or out of order (docs/run/migrate.md).",
   SHERD_INTERRUPTED: "A signal interrupted the command. Run it again.",
   SHERD_LOCAL_CLUSTER:
     "This command needs a running local cluster and its data directory. Start one with `sherd start --data DIR` and pass the same DIR.",

@@ -143,6 +143,7 @@ export const MARKS = [
   "store: row changed while it was fetched",
   "store: search for pinned pages goes on",
   "store: stage dropped",
+  "restore: value with pages",
   "strings: converted to pages",
   "strings: written as pages",
   "tracking: feed ended",

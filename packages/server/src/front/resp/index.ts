@@ -1,5 +1,5 @@
 /**
- * resp: the two RESP ports of a node.
+ * resp: the two RESP ports of a node, and the I/O of MIGRATE and SYNC.
  *
  * Invariant: this folder only moves bytes between a socket and its `Connection`.
  *
@@ -7,3 +7,4 @@
  */
 export { processFacts } from "./facts.ts";
 export { startResp } from "./server.ts";
+export { nodeTransfers } from "./transfers.ts";

@@ -15,13 +15,12 @@ const TOO_MANY = "-ERR max number of clients reached\r\n";
 
 /** Listens for RESP clients. Both ports of a node share one `Connections`, and therefore its limits. */
 export async function startResp(connections: Connections, options: RespOptions): Promise<Front> {
-  const open = new Map<Socket, Connection>();
-  const throttle = new InputThrottle();
-  const lingering = new LingeringSockets();
+  const sockets = new RespSockets(connections, options.redirect);
+  const { open } = sockets;
   const what = options.redirect ? "cluster" : "RESP";
   const socketOptions = { allowHalfOpen: true, noDelay: true };
   const { server, endHandshakes } = socketServer(options, what, socketOptions, (socket) => {
-    accept(connections, options.redirect, open, throttle, lingering, socket);
+    sockets.accept(socket);
   });
   const port = await listen(server, what, options);
   return {
@@ -46,39 +45,48 @@ export async function startResp(connections: Connections, options: RespOptions):
   };
 }
 
-function accept(
-  connections: Connections,
-  redirect: boolean,
-  open: Map<Socket, Connection>,
-  throttle: InputThrottle,
-  lingering: LingeringSockets,
-  socket: Socket,
-): void {
-  // A client may disconnect at any time. The `close` event follows the error and does the cleanup.
-  socket.on("error", () => {});
-  const client = new TcpClientSocket(socket);
-  const connection = connections.open(client, redirect);
-  if (connection === undefined) {
-    socket.end(TOO_MANY);
-    lingering.add(socket);
-    return;
+/** The sockets of one port. */
+export class RespSockets {
+  readonly open: Map<Socket, Connection> = new Map();
+  readonly #connections: Connections;
+  readonly #redirect: boolean;
+  readonly #throttle = new InputThrottle();
+  readonly #lingering = new LingeringSockets();
+
+  constructor(connections: Connections, redirect: boolean) {
+    this.#connections = connections;
+    this.#redirect = redirect;
   }
-  open.set(socket, connection);
-  const { tcpKeepaliveSeconds } = connections.settings;
-  socket.setKeepAlive(tcpKeepaliveSeconds > 0, tcpKeepaliveSeconds * 1_000);
-  onChunk(socket, (chunk) => {
-    throttle.arrived(client, chunk.length);
-    connection.onData(chunk);
-  });
-  socket.on("drain", () => connection.onDrain());
-  socket.on("end", () => connection.onEnd());
-  // The last reply has been sent. Free the connection now, without waiting for the client to close its side.
-  socket.on("finish", () => {
-    connection.onClose();
-    lingering.add(socket);
-  });
-  socket.on("close", () => {
-    open.delete(socket);
-    connection.onClose();
-  });
+
+  /** Returns undefined if the node has too many clients. */
+  accept(socket: Socket): Connection | undefined {
+    // A client may disconnect at any time. The `close` event follows the error and does the cleanup.
+    socket.on("error", () => {});
+    const client = new TcpClientSocket(socket);
+    const connection = this.#connections.open(client, this.#redirect);
+    if (connection === undefined) {
+      socket.end(TOO_MANY);
+      this.#lingering.add(socket);
+      return undefined;
+    }
+    this.open.set(socket, connection);
+    const { tcpKeepaliveSeconds } = this.#connections.settings;
+    socket.setKeepAlive(tcpKeepaliveSeconds > 0, tcpKeepaliveSeconds * 1_000);
+    onChunk(socket, (chunk) => {
+      this.#throttle.arrived(client, chunk.length);
+      connection.onData(chunk);
+    });
+    socket.on("drain", () => connection.onDrain());
+    socket.on("end", () => connection.onEnd());
+    // The last reply has been sent. Free the connection now, without waiting for the client to close its side.
+    socket.on("finish", () => {
+      connection.onClose();
+      this.#lingering.add(socket);
+    });
+    socket.on("close", () => {
+      this.open.delete(socket);
+      connection.onClose();
+    });
+    return connection;
+  }
 }

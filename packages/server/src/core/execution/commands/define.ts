@@ -46,7 +46,9 @@ export type ShardCommand = ClientCommand &
  * A command that the client's node handles itself. `connection/handlers/local-commands.ts` finds its handler by name.
  */
 export type NodeCommand = ClientCommand &
-  Optional<"complexity" | "keys" | "keyUses" | "replies" | "channels" | "waits"> & {
+  Optional<
+    "complexity" | "shownFlags" | "keys" | "keysIn" | "keySpecs" | "keyUses" | "replies" | "channels" | "waits"
+  > & {
     readonly opcode?: never;
     readonly run?: never;
     readonly subcommands?: readonly CommandDeclaration[];

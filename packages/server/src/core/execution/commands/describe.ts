@@ -102,8 +102,10 @@ const specification = (flags: readonly string[], begin: Reply, find: Reply): Rep
     ["find_keys", find],
   ]);
 
-function declaredSpecification({ use, at, countedStep, afterWord, from = 1 }: KeySpec): Reply {
+function declaredSpecification({ use, at, countedStep, afterWord, from = 1, isList }: KeySpec): Reply {
   const flags = use.split(" ");
+  if (afterWord !== undefined && isList === true)
+    return specification([...flags, "incomplete"], afterKeyword(afterWord, from), inRange(-1, 1));
   if (afterWord !== undefined) return specification(flags, afterKeyword(afterWord, from), inRange(0, 1));
   if (at === undefined) return specification(flags, UNKNOWN, UNKNOWN);
   return specification(flags, atIndex(at), countedStep === undefined ? inRange(0, 1) : counted(countedStep));

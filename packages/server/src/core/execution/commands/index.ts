@@ -93,6 +93,7 @@ export {
   sizeRefusalOf,
   tooManyArguments,
 } from "./request-size.ts";
+export { type MigrateOptions, migrateSteps, parseMigrate } from "./serialization/migrate.ts";
 export { closeSession, once, openSession } from "./sessions.ts";
 export { isDivisible, selectedDatabase, slotFor, slotOfKey } from "./slots.ts";
 export * as stored from "./stored-values.ts";

@@ -18,6 +18,8 @@ export interface KeySpec {
   /** The key follows this keyword, which is searched for from position `from`. */
   readonly afterWord?: string;
   readonly from?: number;
+  /** All arguments after the keyword are keys. The keyword may also be a key, so clients cannot rely on the search. */
+  readonly isList?: boolean;
 }
 
 /** Keys whose names a command derives from stored data, as SORT does for a pattern. */

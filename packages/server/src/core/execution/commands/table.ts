@@ -29,8 +29,11 @@ import { multiCommands } from "./multi.ts";
 import { type ObservingCommands, observingCommands } from "./observe.ts";
 import { operationsCommands } from "./operations.ts";
 import { pubsubCommands } from "./pubsub.ts";
+import { replicationCommands } from "./replication.ts";
 import { scriptingCommands } from "./scripting.ts";
 import { sentinelCommand } from "./sentinel.ts";
+import { serializationCommands } from "./serialization/commands.ts";
+import { migrateSteps } from "./serialization/migrate.ts";
 import { serverCommands } from "./server.ts";
 import { sessionCommands } from "./sessions.ts";
 import { sortCommands } from "./sort/commands.ts";
@@ -67,6 +70,7 @@ export const allCommands: readonly CommandSpec[] = [
   ...geoSearchCommands,
   ...sortCommands,
   ...genericCommands,
+  ...serializationCommands,
   ...databaseCommands,
   ...expiryCommands,
   ...inspectCommands,
@@ -77,6 +81,7 @@ export const allCommands: readonly CommandSpec[] = [
   clientCommand,
   ...pubsubCommands,
   ...serverCommands,
+  ...replicationCommands,
   ...aclCommands,
   ...operationsCommands,
   ...backupCommands,
@@ -102,6 +107,7 @@ function indexByOpcode(): (CommandSpec | undefined)[] {
   const index: (CommandSpec | undefined)[] = [];
   const subcommands = allCommands.flatMap((spec) => spec.subcommands ?? []);
   const internal = [
+    migrateSteps,
     transactions,
     scripts,
     restrictedScripts,

@@ -45,3 +45,4 @@ export const adminHandlers = (sources: AdminSources): NodeHandlers<Caller> => ({
   ...reshardHandlers(sources.node),
   ...sentinelHandlers(sources),
 });
+export type { RdbJob, RemoteResult, RemoteServer, Transfers } from "./transfers.ts";

@@ -5,6 +5,7 @@ import type { PubSub } from "../pubsub/index.ts";
 import type { Counts, ResetBaseline, SlowCommands } from "../statistics/index.ts";
 import type { TrackingCounts } from "../tracking/index.ts";
 import type { Settings } from "./settings/index.ts";
+import type { Transfers } from "./transfers.ts";
 
 /**
  * Which clients may run DEBUG, as in Redis' `enable-debug-command`. `local` allows clients on the loopback interface.
@@ -37,6 +38,8 @@ export interface ServerInfo {
   /** The node's data directory. */
   readonly directory: string;
   readonly debugCommand: DebugCommand;
+  /** Undefined where the node has no real sockets, as in the simulator. */
+  readonly transfers?: Transfers;
   /** Blocks the whole process for this time, for DEBUG SLEEP. */
   stall(ms: number): void;
 }

@@ -21,6 +21,8 @@ export function redactedCommand(spec: CommandSpec, args: readonly Uint8Array[]):
       return names;
     case "hello":
       return [...names, ...args.map((arg, at) => (isHelloSecret(args, at) ? REDACTED : arg))];
+    case "migrate":
+      return [...names, ...args.map((arg, at) => (isMigrateSecret(args, at) ? REDACTED : arg))];
     case "config|set":
       return [...names, ...args.map((arg, at) => (isSecretValue(args, at) ? REDACTED : arg))];
     default:
@@ -32,5 +34,10 @@ const word = (bytes: Uint8Array | undefined): string => (bytes === undefined ? "
 /** Matches the two arguments after AUTH in `HELLO 3 AUTH user password`. */
 const isHelloSecret = (args: readonly Uint8Array[], at: number): boolean =>
   word(args[at - 1]) === "auth" || word(args[at - 2]) === "auth";
+/** Matches the arguments after AUTH and AUTH2. */
+const isMigrateSecret = (args: readonly Uint8Array[], at: number): boolean =>
+  isWord(args[at - 1], "auth") || isWord(args[at - 1], "auth2") || isWord(args[at - 2], "auth2");
+const isWord = (bytes: Uint8Array | undefined, text: string): boolean =>
+  bytes?.length === text.length && word(bytes) === text;
 const isSecretValue = (args: readonly Uint8Array[], at: number): boolean =>
   at % 2 === 1 && SECRET_SETTINGS.test(word(args[at - 1]));

@@ -1,4 +1,5 @@
 import { type Glob } from "../../../base/index.ts";
+import { RDB_TARGETS, type RdbTarget } from "../../../rdb/index.ts";
 import type { ClusterSettings } from "../../../replication/cluster/index.ts";
 import { SLOWLOG_LENGTH_MAX } from "../../statistics/index.ts";
 import { parseClusterSetting, parseEventClasses } from "./cluster-settings.ts";
@@ -60,6 +61,8 @@ export class Settings {
   latencyThresholdMs = 0;
   /** The percentiles that INFO latencystats shows. */
   percentiles: readonly number[] = [50, 99, 99.9];
+  /** Which servers must load the file that SYNC sends. */
+  rdbTarget: RdbTarget = "any";
   readonly #byName: ReadonlyMap<string, Setting>;
 
   /** Both arguments are start-up settings, which CONFIG GET reports. */
@@ -131,6 +134,15 @@ export class Settings {
       number("commandlog-reply-larger-than", threshold, "largeReplyBytes"),
       number("commandlog-large-reply-max-len", length, "largeReplyLogLength"),
       number("latency-monitor-threshold", [0, Number.MAX_SAFE_INTEGER], "latencyThresholdMs"),
+      {
+        names: ["rdb-target"],
+        get: () => this.rdbTarget,
+        accept: (text) => {
+          const target = RDB_TARGETS.find((name) => name === text.toLowerCase());
+          if (target === undefined) return `argument(s) must be one of the following: ${RDB_TARGETS.join(", ")}`;
+          return () => void (this.rdbTarget = target);
+        },
+      },
       {
         names: ["latency-tracking-info-percentiles"],
         get: () => this.percentiles.join(" "),

@@ -1,6 +1,6 @@
 /**
  * handlers: executes local commands, and implements those that concern connections: CLIENT, HELLO, AUTH, SELECT, RESET,
- * MONITOR and WAIT. The other handlers come from `admin`, `dispatch` and `pubsub`.
+ * MONITOR, WAIT, MIGRATE and SYNC. The other handlers come from `admin`, `dispatch` and `pubsub`.
  *
  * Invariants
  * - Every command without an opcode has a handler, or the node does not start.

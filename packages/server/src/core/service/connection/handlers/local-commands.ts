@@ -17,7 +17,9 @@ import type { Client, SharedState } from "../state/index.ts";
 import { authHandlers } from "./auth.ts";
 import { clientHandlers } from "./client.ts";
 import { connectionHandlers } from "./connection.ts";
+import { migrate } from "./migrate.ts";
 import { clusterCheckHandlers } from "./redis-cli-cluster-check.ts";
+import { syncHandlers } from "./sync.ts";
 
 /** Executes and times local commands: all commands without an opcode, multi-shard commands and blocking commands. */
 export class LocalCommands {
@@ -34,6 +36,8 @@ export class LocalCommands {
       ...clientHandlers(shared),
       ...trackingHandlers(shared),
       ...authHandlers(shared),
+      ...syncHandlers(shared),
+      migrate: (args, client) => migrate(args, client, shared),
       ...pubsubHandlers(pubsub, node),
       ...admin,
       ...keyspace,

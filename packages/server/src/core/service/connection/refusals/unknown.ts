@@ -3,16 +3,15 @@ import {
   type CommandSpec,
   type ErrorReply,
   err,
-  errorReply,
   findSubcommand,
   unknownCommand,
   unknownSubcommand,
   word,
   wrongArity,
 } from "../../../execution/commands/index.ts";
-import { missingFor } from "./missing-types.ts";
 
 const SAVED = "Nothing has to be saved: every acknowledged write is already on the disks of a majority of replicas.";
+const BACKUP = "For a backup, run `sherd backup DIRECTORY`; for an RDB file, `sherd export dump.rdb`.";
 const LEADERS =
   "Leaders are elected automatically. To add a node, start it with --join; to remove one, run `sherd cluster remove`.";
 
@@ -24,24 +23,19 @@ const REFUSED: ReadonlyMap<string, ErrorReply> = new Map([
   ["replicaof", err(`REPLICAOF not allowed in cluster mode. ${LEADERS}`)],
   ["slaveof", err(`SLAVEOF not allowed in cluster mode. ${LEADERS}`)],
   ["failover", err(`FAILOVER not allowed in cluster mode. ${LEADERS}`)],
-  ["save", err(`SAVE writes no file here. ${SAVED}`)],
-  ["bgsave", err(`BGSAVE writes no file here. ${SAVED}`)],
+  ["save", err(`SAVE writes no file here. ${SAVED} ${BACKUP}`)],
+  ["bgsave", err(`BGSAVE writes no file here. ${SAVED} ${BACKUP}`)],
   [
     "bgrewriteaof",
     err(`BGREWRITEAOF has nothing to rewrite: the write-ahead log is truncated automatically. ${SAVED}`),
   ],
   ["shutdown", err("SHUTDOWN does not stop a node: send SIGTERM to its process.")],
   ["psync", err("PSYNC is not supported: nodes replicate with Raft, on a separate port.")],
-  ["sync", err("SYNC is not supported: nodes replicate with Raft, on a separate port.")],
 ]);
 
 /** Returns the error for a command that is not in the command table. */
 export function unknownCommandError(name: Uint8Array, args: readonly Uint8Array[]): ErrorReply {
-  const known = REFUSED.get(word(name));
-  if (known !== undefined) return known;
-  const unknown = unknownCommand(name, args);
-  const missing = missingFor(name);
-  return missing === undefined ? unknown : errorReply(unknown.kind, `${unknown.text}. ${missing}`);
+  return REFUSED.get(word(name)) ?? unknownCommand(name, args);
 }
 
 /** Advice that is appended to the error for an unknown subcommand, because operators' scripts send such subcommands. */

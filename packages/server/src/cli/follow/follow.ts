@@ -1,0 +1,222 @@
+import { rmdirSync, rmSync } from "node:fs";
+import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
+import { addressName } from "@sherd/client";
+import { SherdError } from "../../core/base/index.ts";
+import { ensureDirectory } from "../../daemon/durable-file.ts";
+import { lockDirectory } from "../../platform/disk/index.ts";
+import { namingFile, type Store } from "../data/index.ts";
+import { type Checkpoint, CheckpointKey, mustBeEmpty, releaseTtls, type Scope, slotsMove } from "../replay/index.ts";
+import { Follower } from "./follower.ts";
+import { layoutOf, type Master, Masters, slotsOfLayout } from "./masters.ts";
+import { StreamSpool } from "./stream-spool.ts";
+
+const POLL_MS = 20;
+const STATUS_INTERVAL_MS = 1_000;
+/** `finish` waits this long for further writes before it believes that the clients have stopped. */
+const QUIET_MS = 1_000;
+/** A smaller backlog rarely covers a restart of the copier. */
+const BACKLOG_BYTES_MIN = 64 * 1024 * 1024;
+
+export interface FollowOptions {
+  /** Undefined if the source is gone, and only the spool is to be applied. */
+  readonly source: Store | undefined;
+  readonly target: Store;
+  readonly only: Scope["only"];
+  readonly spoolDirectory: string;
+  readonly skipsUnsupported: boolean;
+  readonly timeoutMs: number;
+  /** Stops the work, which can be continued later. */
+  readonly signal: AbortSignal;
+  readonly notify: (line: string) => void;
+  /** Gets one line for each master every second. */
+  readonly onStatus: (lines: readonly string[]) => void;
+}
+
+/** Copies the source and applies its writes until the signal aborts. */
+export function follow(
+  options: FollowOptions & { readonly source: Store; readonly startsOver: boolean },
+): Promise<void> {
+  return withSpool(options, async () => {
+    const { target, only, notify } = options;
+    const masters = new Masters(options.source);
+    const keys = masters.list.map((_, index) => new CheckpointKey(target, String(index)));
+    if (options.startsOver) await flush(keys[0] as CheckpointKey, only);
+    for (const [index, key] of keys.entries()) {
+      const found = await key.claim();
+      if (found?.phase === "releasing") throw stopped("The copy is being finished. Run the command with --finish.");
+      const advice = "Use --start-over to delete its keys first.";
+      if (found === undefined) await mustBeEmpty(target, { only, slots: masters.list[index]?.slots }, advice);
+    }
+    if ((await masters.replicationFigure(0, "repl_backlog_size")) < BACKLOG_BYTES_MIN)
+      notify(
+        "The source has a small backlog, so an interruption may need a new full copy. Raise it with CONFIG SET repl-backlog-size.\n",
+      );
+    await withFollowers(options, keys, masters, (_, signal) => sleep(2 ** 31 - 1, undefined, { signal }));
+  });
+}
+
+/**
+ * Applies the source's remaining writes, and removes the traces of following from the target. Returns the number of keys
+ * and commands that were left out. It can be repeated after an interruption.
+ */
+export async function finish(options: FollowOptions): Promise<number> {
+  const { target, only, notify, spoolDirectory } = options;
+  const omissions = await withSpool(options, async () => {
+    const keys = await claimAll(target);
+    const checkpoints = (): Checkpoint[] => keys.flatMap(({ current }) => current ?? []);
+    if (!checkpoints().some(({ phase }) => phase === "releasing")) {
+      const masters = options.source && new Masters(options.source);
+      if (
+        masters === undefined &&
+        (checkpoints().length < keys.length || checkpoints().some(({ phase }) => phase !== "replaying"))
+      )
+        throw stopped(
+          "The target does not have the whole snapshot yet, so the copy cannot be finished without the source.",
+        );
+      await withFollowers(options, keys, masters, (followers, signal) => catchUp(followers, masters, signal));
+      options.signal.throwIfAborted();
+    }
+    for (const key of keys) if (key.current !== undefined) await key.update({ phase: "releasing" });
+    const held = {
+      key: checkpoints().some(({ held }) => held.key),
+      field: checkpoints().some(({ held }) => held.field),
+    };
+    notify(
+      `The target has all writes, and clients can use it.${held.key || held.field ? " Its keys now get their real TTLs." : ""}\n`,
+    );
+    await releaseTtls(target, { only }, held);
+    const total = checkpoints().reduce((sum, checkpoint) => sum + checkpoint.omissions, 0);
+    // The first checkpoint tells how many there are, so it is deleted last.
+    for (const [index, key] of [...keys.entries()].reverse()) {
+      rmSync(join(spoolDirectory, `master-${index}`), { recursive: true, force: true });
+      if (key.current !== undefined) await key.commit(undefined);
+    }
+    return total;
+  });
+  removeIfEmpty(join(spoolDirectory, "lock"), spoolDirectory);
+  return omissions;
+}
+
+const stopped = (detail: string): SherdError => new SherdError("SHERD_REPLAY_STOPPED", detail);
+
+function removeIfEmpty(...directories: readonly string[]): void {
+  try {
+    for (const directory of directories) rmdirSync(directory);
+  } catch {
+    // The directory has other files, or is a mount point.
+  }
+}
+
+async function withSpool<T>({ spoolDirectory }: FollowOptions, body: () => Promise<T>): Promise<T> {
+  return namingFile(spoolDirectory, async () => {
+    ensureDirectory(spoolDirectory, { mode: 0o700 });
+    const lock = await lockDirectory(spoolDirectory).catch((cause: unknown) => {
+      const isHeld = cause instanceof SherdError && cause.code === "SHERD_DATA_IN_USE";
+      throw isHeld
+        ? stopped(`Another \`sherd copy\` uses ${spoolDirectory}. Stop it first, or choose another --spool.`)
+        : cause;
+    });
+    return body().finally(() => lock.release());
+  });
+}
+
+/** This also deletes all checkpoints. */
+async function flush(key: CheckpointKey, only: Scope["only"]): Promise<void> {
+  const command = [only === undefined ? "FLUSHALL" : "FLUSHDB"];
+  await key.read().catch((error: unknown) => {
+    // A checkpoint that cannot be parsed is deleted too.
+    if (!(error instanceof SherdError && error.code === "SHERD_REPLAY_STOPPED")) throw error;
+  });
+  await key.commit(undefined, [{ database: only?.to ?? 0, command }]);
+}
+
+async function claimAll(target: Store): Promise<CheckpointKey[]> {
+  const first = new CheckpointKey(target, "0");
+  const masters = (await first.claim())?.source?.masters;
+  if (masters === undefined)
+    throw stopped(`${target.name} has no copy to finish. It is finished already, or --follow has not begun it.`);
+  const others = Array.from({ length: masters - 1 }, (_, at) => new CheckpointKey(target, String(at + 1)));
+  for (const key of others) await key.claim();
+  return [first, ...others];
+}
+
+/** Runs a follower for each master until `body` resolves, the signal aborts, or anything fails. */
+async function withFollowers(
+  options: FollowOptions,
+  keys: readonly CheckpointKey[],
+  masters: Masters | undefined,
+  body: (followers: readonly Follower[], signal: AbortSignal) => Promise<void>,
+): Promise<void> {
+  if (masters !== undefined && masters.list.length !== keys.length) throw slotsMove();
+  const named = keys.map((key, index) => followerOf(options, key, index, masters));
+  const followers = named.map(({ follower }) => follower);
+  const done = new AbortController();
+  const signal = AbortSignal.any([options.signal, done.signal]);
+  const repeat = async (step: () => Promise<void> | void): Promise<void> => {
+    for (;;) await sleep(STATUS_INTERVAL_MS, undefined, { signal }).then(step);
+  };
+  const runs = followers.map((follower) => follower.run());
+  const others = [
+    body(followers, signal),
+    repeat(() => options.onStatus(named.map(({ name, follower }) => `${name}: ${follower.status}`))),
+    repeat(() => masters?.refresh()),
+  ];
+  try {
+    await Promise.race([...runs, ...others]);
+  } catch (error) {
+    if (!options.signal.aborted) throw error;
+  } finally {
+    done.abort();
+    for (const follower of followers) follower.stop();
+    await Promise.allSettled(runs);
+  }
+}
+
+function followerOf(options: FollowOptions, key: CheckpointKey, index: number, masters: Masters | undefined) {
+  const { only, skipsUnsupported, notify, timeoutMs } = options;
+  const master = masters?.list[index];
+  const recorded = key.current?.source;
+  const databases = only === undefined ? "all databases" : `database ${only.from} to database ${only.to}`;
+  if (recorded !== undefined && recorded.databases !== databases)
+    throw stopped(`The copy was begun for ${recorded.databases}. Give the same database numbers in --from and --to.`);
+  const source =
+    masters === undefined
+      ? (recorded as NonNullable<typeof recorded>)
+      : { layout: layoutOf(master as Master), masters: masters.list.length, databases };
+  if (recorded !== undefined && recorded.layout !== source.layout) throw slotsMove();
+  const name = master === undefined ? `master ${index + 1}` : addressName(master.address);
+  const address = masters && (() => ({ ...masters.store.address, ...masters.list[index]?.address }));
+  const spool = new StreamSpool(join(options.spoolDirectory, `master-${index}`));
+  const scope = { only, slots: slotsOfLayout(source.layout) };
+  return {
+    name,
+    follower: new Follower(key, spool, { name, scope, skipsUnsupported, notify, timeoutMs, source, address }),
+  };
+}
+
+/** Resolves when the target has everything. Throws if the source's clients still write. */
+async function catchUp(
+  followers: readonly Follower[],
+  masters: Masters | undefined,
+  signal: AbortSignal,
+): Promise<void> {
+  const until = async (isDone: () => boolean): Promise<void> => {
+    while (!isDone()) await sleep(POLL_MS, undefined, { signal });
+  };
+  if (masters === undefined) return until(() => followers.every(({ isIdle }) => isIdle));
+  const reach = async (): Promise<number[]> => {
+    await until(() => followers.every(({ isStreaming }) => isStreaming));
+    const goals = await Promise.all(
+      followers.map((_, index) => masters.replicationFigure(index, "master_repl_offset")),
+    );
+    await until(() => followers.every(({ appliedOffset = -1 }, index) => appliedOffset >= (goals[index] as number)));
+    return goals;
+  };
+  const goals = await reach();
+  await sleep(QUIET_MS, undefined, { signal });
+  await reach();
+  await masters.refresh();
+  if (followers.some(({ lastWriteOffset }, index) => lastWriteOffset > (goals[index] as number)))
+    throw stopped("Clients still write to the source. Stop them and run the command again, or go on with --follow.");
+}

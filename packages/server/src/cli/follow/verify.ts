@@ -1,0 +1,160 @@
+import { setTimeout as sleep } from "node:timers/promises";
+import {
+  ChunkedValue,
+  type DataRecord,
+  databasesToRead,
+  digestOf,
+  disposeValue,
+  EXPIRY_TOLERANCE_MS,
+  fieldExpiryOf,
+  type KeyName,
+  LeftOut,
+  Reader,
+  readFunctions,
+  Source,
+  type Store,
+  scanAllKeys,
+  textOf,
+  type Value,
+  withFieldExpiry,
+} from "../data/index.ts";
+import { isCheckpointKey, releasedTime, type Scope } from "../replay/index.ts";
+
+/** A key that differs may just be on its way, so it is compared again this often, at this interval. */
+const RECHECKS = 3;
+const RECHECK_DELAY_MS = 500;
+/** The keys that are remembered for that. Further ones are reported as they were first seen. */
+const SUSPECTS_MAX = 20_000;
+const RECHECK_KEYS = 1_000;
+/** The bytes of a HyperLogLog that cache its count, which PFCOUNT changes on one side only. */
+const CACHED_COUNT = [8, 16] as const;
+
+export interface Verified {
+  /** The number of keys of the source. */
+  keys: number;
+  /** The keys that differ, by the kind of difference. */
+  readonly differences: LeftOut;
+  hasOtherFunctions: boolean;
+}
+
+/** What one side has under a key. */
+type Summary = { readonly digest: string; readonly expiresAtMs: number | undefined } | { readonly unreadable: string };
+
+/** Compares all keys, with their values and TTLs, and the function libraries. It changes nothing. */
+export async function verify(
+  source: Store,
+  target: Store,
+  only: Scope["only"],
+  onProgress: (keys: number) => void,
+): Promise<Verified> {
+  const result: Verified = { keys: 0, differences: new LeftOut(), hasOtherFunctions: false };
+  const all = async (): Promise<number[]> => [
+    ...new Set([...(await databasesToRead(source)), ...(await databasesToRead(target))]),
+  ];
+  for (const { from, to } of only === undefined
+    ? (await all()).map((database) => ({ from: database, to: database }))
+    : [only]) {
+    const stores = [await source.openDatabase(from), await target.openDatabase(to)] as const;
+    try {
+      const readers = [new Reader(await Source.open(stores[0])), new Reader(await Source.open(stores[1]))] as const;
+      await new DatabaseComparison(...readers, result).run(onProgress);
+    } finally {
+      for (const store of stores) store.destroy();
+    }
+  }
+  const libraries = async (store: Store): Promise<Set<string>> =>
+    new Set((await readFunctions(store)).texts.map(textOf));
+  const [wanted, found] = [await libraries(source), await libraries(target)];
+  result.hasOtherFunctions = [...wanted].some((text) => !found.has(text));
+  return result;
+}
+
+class DatabaseComparison {
+  readonly #source: Reader;
+  readonly #target: Reader;
+  readonly #result: Verified;
+  #suspects: (KeyName & { readonly reason: string })[] = [];
+
+  constructor(source: Reader, target: Reader, result: Verified) {
+    this.#source = source;
+    this.#target = target;
+    this.#result = result;
+  }
+
+  async run(onProgress: (keys: number) => void): Promise<void> {
+    const { store } = this.#source.source;
+    await scanAllKeys(store, async (keys) => {
+      await this.#compare(keys);
+      this.#result.keys += keys.length;
+      onProgress(this.#result.keys);
+    });
+    const reported = new Set(this.#suspects.map(({ key }) => textOf(key)));
+    await scanAllKeys(this.#target.source.store, async (keys) => {
+      const replies = await Promise.all(keys.map((key) => store.call(key, ["EXISTS", key])));
+      await this.#compare(keys.filter((key, at) => replies[at] !== 1 && !reported.has(textOf(key))));
+    });
+    for (let round = 0; round < RECHECKS && this.#suspects.length > 0; round += 1) {
+      await sleep(RECHECK_DELAY_MS);
+      const keys = this.#suspects.splice(0).map(({ key }) => key);
+      for (let at = 0; at < keys.length; at += RECHECK_KEYS) await this.#compare(keys.slice(at, at + RECHECK_KEYS));
+    }
+    for (const suspect of this.#suspects) this.#result.differences.add(suspect);
+  }
+
+  async #compare(given: readonly Uint8Array[]): Promise<void> {
+    const keys = given.filter((key) => !isCheckpointKey(key));
+    const nowMs = Date.now();
+    const [wanted, found] = await Promise.all([
+      summariesOf(this.#source, keys, nowMs),
+      summariesOf(this.#target, keys, nowMs),
+    ]);
+    for (const key of keys) {
+      const reason = differenceOf(wanted.get(textOf(key)), found.get(textOf(key)));
+      if (reason === undefined) continue;
+      const suspect = { database: this.#source.source.store.database, key, reason };
+      if (this.#suspects.length < SUSPECTS_MAX) this.#suspects.push(suspect);
+      else this.#result.differences.add(suspect);
+    }
+  }
+}
+
+function differenceOf(wanted: Summary | undefined, found: Summary | undefined): string | undefined {
+  if (wanted !== undefined && "unreadable" in wanted) return `not compared, because ${wanted.unreadable}`;
+  if (found !== undefined && "unreadable" in found) return `not compared, because ${found.unreadable}`;
+  if (wanted === undefined) return found && "only in the target";
+  if (found === undefined) return "missing from the target";
+  if (wanted.digest !== found.digest) return "another value";
+  const [one = Number.POSITIVE_INFINITY, other = Number.POSITIVE_INFINITY] = [wanted.expiresAtMs, found.expiresAtMs];
+  return one === other || Math.abs(one - other) <= EXPIRY_TOLERANCE_MS ? undefined : "another TTL";
+}
+
+/** A key that has expired counts as missing, although a target that is following keeps it until the source deletes it. */
+async function summariesOf(reader: Reader, keys: readonly Uint8Array[], nowMs: number): Promise<Map<string, Summary>> {
+  const summaries = new Map<string, Summary>();
+  const add = ({ key, value, expiresAtMs: stored }: DataRecord): void => {
+    const expiresAtMs = stored && releasedTime(stored);
+    const plain = comparable(value);
+    if (expiresAtMs === undefined || expiresAtMs > nowMs)
+      summaries.set(textOf(key), { digest: digestOf(plain, nowMs), expiresAtMs });
+    disposeValue(plain);
+    disposeValue(value);
+  };
+  await reader.read(keys, {
+    take: async (records) => records.forEach(add),
+    leaveOut: async ({ key, reason }) => void summaries.set(textOf(key), { unreadable: reason }),
+  });
+  return summaries;
+}
+
+/** Removes what may differ between two equal values. */
+function comparable(value: Value): Value {
+  if (!(value instanceof ChunkedValue)) {
+    const isHyperLogLog = value.length >= CACHED_COUNT[1] && textOf(value.subarray(0, 4)) === "HYLL";
+    return isHyperLogLog ? Buffer.from(value).fill(0, ...CACHED_COUNT) : value;
+  }
+  if (value.type !== "hash" || value.widestItem === 2) return value;
+  const released = new ChunkedValue("hash");
+  for (const field of value.items())
+    released.add(withFieldExpiry(field.slice(0, 2), releasedTime(fieldExpiryOf(field))));
+  return released;
+}

@@ -1,0 +1,143 @@
+import { ELEMENT_BYTES_MAX, STRING_BYTES_MAX } from "../../core/base/index.ts";
+import {
+  msOf,
+  type StreamEntry,
+  type StreamGroup,
+  type StreamId,
+  type StreamState,
+  sequenceOf,
+  type ValueType,
+  type ValueVisitor,
+} from "../../core/rdb/index.ts";
+import {
+  bytesOfItem,
+  ChunkedValue,
+  type Entry,
+  type Fields,
+  type Item,
+  type Pending,
+  SCRIPT_COMMAND_WORDS_MAX,
+  stepsOf,
+  textOf,
+  type Value,
+  withFieldExpiry,
+} from "../data/index.ts";
+
+const idText = (id: StreamId): string => `${msOf(id)}-${sequenceOf(id)}`;
+const scoreText = (score: number): string => (Number.isFinite(score) ? String(score) : score > 0 ? "inf" : "-inf");
+
+/** The step of a stream entry has its name and its id before the fields. */
+const ENTRY_WORDS_MAX = SCRIPT_COMMAND_WORDS_MAX - 2;
+
+/** Turns a value of an RDB file into that of a record, or only checks whether it can be stored. */
+export class ValueCollector implements ValueVisitor {
+  /** Why the value cannot be stored, if it cannot. */
+  problem: string | undefined;
+  /** Redis ignores a collection without elements. */
+  isEmpty = true;
+  readonly #type: ValueType;
+  readonly #items: ChunkedValue | undefined;
+  readonly #mapFieldExpiry: (ms: number) => number;
+  #stringBytes = 0;
+  #stream: StreamState | undefined;
+
+  /** Without `keeps`, `finish` must not be called. */
+  constructor(type: ValueType, keeps: boolean, mapFieldExpiry: (ms: number) => number) {
+    this.#type = type;
+    this.#items = keeps ? new ChunkedValue(type) : undefined;
+    this.#mapFieldExpiry = mapFieldExpiry;
+  }
+
+  #add(item: Item): void {
+    this.isEmpty = false;
+    if (bytesOfItem(item) > ELEMENT_BYTES_MAX) this.problem ??= `a member is larger than ${ELEMENT_BYTES_MAX} bytes`;
+    if (this.problem === undefined) this.#items?.add(item);
+  }
+
+  piece(bytes: Uint8Array): void {
+    this.#stringBytes += bytes.length;
+    if (this.#stringBytes > STRING_BYTES_MAX) this.problem ??= `the string is longer than ${STRING_BYTES_MAX} bytes`;
+    this.#add([bytes]);
+  }
+
+  member(bytes: Uint8Array): void {
+    this.#add([bytes]);
+  }
+
+  scored(member: Uint8Array, score: number): void {
+    this.#add(this.#items === undefined ? [member] : [member, Buffer.from(scoreText(score))]);
+  }
+
+  field(name: Uint8Array, value: Uint8Array, expiresAtMs: number): void {
+    this.#add(expiresAtMs === 0 ? [name, value] : withFieldExpiry([name, value], this.#mapFieldExpiry(expiresAtMs)));
+  }
+
+  entry({ id, fields }: StreamEntry): void {
+    if (fields.length > ENTRY_WORDS_MAX) this.problem ??= `a stream entry has more than ${ENTRY_WORDS_MAX / 2} fields`;
+    this.#add([Buffer.from(idText(id)), ...fields]);
+  }
+
+  streamState(state: StreamState): void {
+    this.isEmpty = false;
+    this.#stream = state;
+  }
+
+  /** The caller disposes of the result. */
+  finish(): Value | Promise<Value> {
+    const items = this.#items as ChunkedValue;
+    if (this.#stream !== undefined) return streamValue(items, this.#stream);
+    if (this.#type !== "string" || items.chunkCount > 1) return items;
+    const pieces = [...items.items()].flat();
+    return pieces.length === 1 ? (pieces[0] as Uint8Array) : Buffer.concat(pieces);
+  }
+
+  dispose(): void {
+    this.#items?.dispose();
+  }
+}
+
+/** RDB has the groups after the entries, and a record has them before and among the entries. */
+async function streamValue(entries: ChunkedValue, state: StreamState): Promise<Value> {
+  const value = new ChunkedValue("stream");
+  const groups = new Map(state.groups.map((group) => [fieldsOfGroup(group), group]));
+  const info: Fields = new Map([
+    ["last-generated-id", idText(state.lastId)],
+    ["entries-added", String(state.entriesAdded)],
+    ["max-deleted-entry-id", idText(state.maxDeletedId)],
+  ]);
+  const consumersOf = async (group: Fields): Promise<Fields[]> =>
+    (groups.get(group) as StreamGroup).consumers.map(({ name }) => new Map([["name", name]]));
+  const source = { info, groups: [...groups.keys()], consumersOf, entries: entriesOf(entries) };
+  try {
+    await stepsOf({ ...source, pending: pendingOf(state.groups) }, (step) => value.add(step));
+    return value;
+  } finally {
+    entries.dispose();
+  }
+}
+
+const fieldsOfGroup = ({ name, lastId, entriesRead }: StreamGroup): Fields =>
+  new Map<string, Uint8Array | string | number | null>([
+    ["name", name],
+    ["last-delivered-id", idText(lastId)],
+    ["entries-read", entriesRead ?? null],
+  ]);
+
+function* entriesOf(entries: ChunkedValue): Generator<Entry> {
+  for (const [id, ...fields] of entries.items()) yield { id: textOf(id), fields };
+}
+
+function* pendingOf(groups: readonly StreamGroup[]): Generator<Pending, undefined> {
+  const all = groups.flatMap((group) => group.pending.map((entry) => ({ group, entry })));
+  all.sort((one, other) => (one.entry.id < other.entry.id ? -1 : Number(one.entry.id > other.entry.id)));
+  for (const { group, entry } of all) {
+    yield {
+      id: idText(entry.id),
+      group: group.name,
+      consumer: group.consumers[entry.consumer]?.name as Uint8Array,
+      deliveredMs: String(entry.deliveredMs),
+      deliveries: String(entry.deliveries),
+    };
+  }
+  return undefined;
+}

@@ -1,0 +1,162 @@
+import { createHash } from "node:crypto";
+import { SherdError } from "../../core/base/index.ts";
+import { isRdb, MAGIC_BYTES } from "../../core/rdb/index.ts";
+import { describeLeftOut, type ExportHandlers, type ExportSummary, LeftOut, type Store } from "../data/index.ts";
+import {
+  ByteStream,
+  CommandParser,
+  InvalidCommand,
+  noContents,
+  type RdbContents,
+  type RedisInput,
+  readRdb,
+} from "../rdb/index.ts";
+import { type Checkpoint, CheckpointKey } from "./checkpoint.ts";
+import { releaseTtls, TtlHolder } from "./held-ttls.ts";
+import {
+  describeModules,
+  describeUnsupported,
+  type LoadHooks,
+  loadSnapshot,
+  mustBeEmpty,
+  mustBeSupported,
+} from "./load.ts";
+import { Replayer, type ReplayOptions } from "./replayer.ts";
+import { Translator } from "./translator.ts";
+
+/** `redis-cli --rdb -` leaves the marker that ends the transfer behind the file. */
+const MARKER = /^[0-9a-z]{40}$/;
+
+/** What a file of Redis has. */
+export interface Survey {
+  readonly snapshot: RdbContents | undefined;
+  /** The commands after the snapshot, and their size without an unfinished command or transaction at the end. */
+  readonly commands: number;
+  readonly commandBytes: number;
+  readonly isTruncated: boolean;
+  /** Identifies the contents. */
+  readonly digest: string;
+}
+
+/** Reads the whole input. Throws if it is corrupt, or has something that is unsupported and is not to be skipped. */
+export async function survey(input: RedisInput, options: ReplayOptions): Promise<Survey> {
+  const digest = createHash("sha256");
+  async function* hashed(): AsyncGenerator<Uint8Array> {
+    for await (const chunk of input.open()) {
+      digest.update(chunk);
+      yield chunk;
+    }
+  }
+  const stream = new ByteStream(hashed());
+  try {
+    const snapshot = isRdb(await stream.peek(MAGIC_BYTES)) ? await readRdb(stream, input.name, {}) : undefined;
+    if (MARKER.test((await stream.peek(41)).toString("latin1"))) await stream.skip(40);
+    const { unsupported, ...commands } = await surveyCommands(stream, options);
+    const problems = describeLeftOut(unsupported, "not supported").replace(
+      /^(not supported: [\d,]+) key/gm,
+      "$1 command",
+    );
+    mustBeSupported(describeUnsupported(snapshot ?? noContents()) + problems, options);
+    return { snapshot, ...commands, digest: digest.digest("hex") };
+  } catch (error) {
+    throw error instanceof InvalidCommand
+      ? new SherdError("SHERD_RDB_INVALID", `${input.name}: ${error.message}.`)
+      : error;
+  } finally {
+    await stream.close();
+  }
+}
+
+async function surveyCommands(stream: ByteStream, { scope }: ReplayOptions) {
+  const parser = new CommandParser(0);
+  const translator = new Translator(scope, new TtlHolder(), 0);
+  const unsupported = new LeftOut();
+  let [commands, commandBytes, bytes] = [0, 0, 0];
+  for await (const chunk of stream) {
+    bytes += chunk.length;
+    for (const logged of parser.push(chunk)) {
+      const action = await translator.next(logged);
+      if (action.kind !== "nothing") commands += 1;
+      if (!translator.isInTransaction) commandBytes = logged.end;
+      if (action.kind !== "unsupported") continue;
+      const key = Buffer.from(logged.words[1]?.subarray(0, 1_024) ?? []);
+      unsupported.add({ database: translator.database, key, reason: action.reason });
+    }
+  }
+  return { unsupported, commands, commandBytes, isTruncated: translator.isInTransaction || parser.end < bytes };
+}
+
+/** Delivers the keys of an input that has no commands. */
+export async function readSnapshot(
+  input: RedisInput,
+  { snapshot }: Survey,
+  handlers: ExportHandlers,
+  notify: (text: string) => void,
+): Promise<ExportSummary> {
+  if (snapshot === undefined) return { keys: 0, leftOut: new LeftOut() };
+  handlers.onChecked(snapshot.keys);
+  const stream = new ByteStream(input.open());
+  const contents = await readRdb(stream, input.name, { take: (records) => handlers.take(records) }).finally(() =>
+    stream.close(),
+  );
+  await handlers.takeExtras({ scripts: contents.scripts, functions: contents.functions });
+  notify(describeModules(contents));
+  return { keys: contents.keys, leftOut: contents.unsupported };
+}
+
+/**
+ * Loads the snapshot of an append-only file and applies its commands. If that is interrupted, it continues where it was
+ * when it is run again. Returns the number of keys and commands that were skipped or have failed.
+ */
+export async function replayFile(
+  store: Store,
+  input: RedisInput,
+  found: Survey,
+  options: ReplayOptions & LoadHooks,
+): Promise<number> {
+  const key = new CheckpointKey(store, "import");
+  const earlier = await key.claim();
+  if (earlier === undefined) {
+    await mustBeEmpty(store, options.scope, "The commands of an append-only file would change or delete its keys.");
+    const phase = found.snapshot === undefined ? "replaying" : "loading";
+    await key.commit({
+      run: found.digest,
+      phase,
+      keys: 0,
+      offset: 0,
+      database: 0,
+      held: new TtlHolder().held,
+      omissions: 0,
+    });
+  } else if (earlier.run !== found.digest) {
+    const detail = `${store.name} has a part of another append-only file, or the file has changed. Import that file again, or delete all keys with FLUSHALL.`;
+    throw new SherdError("SHERD_REPLAY_STOPPED", detail);
+  }
+  if (key.current?.phase !== "releasing") await applyFile(key, new ByteStream(input.open()), found, options);
+  const { held, omissions } = key.current as Checkpoint;
+  await releaseTtls(store, options.scope, held);
+  await key.commit(undefined);
+  return omissions;
+}
+
+async function applyFile(
+  key: CheckpointKey,
+  stream: ByteStream,
+  found: Survey,
+  options: ReplayOptions & LoadHooks,
+): Promise<void> {
+  try {
+    if (key.current?.phase === "loading") await loadSnapshot(key, stream, options);
+    else if (found.snapshot !== undefined) await readRdb(stream, options.name, {});
+    const { offset } = key.current as Checkpoint;
+    const replayer = new Replayer(key, options);
+    await stream.skip(offset);
+    for await (const chunk of stream.take(found.commandBytes - offset)) {
+      await replayer.take(chunk);
+      options.onProgress((found.snapshot?.keys ?? 0) + replayer.commands);
+    }
+    await key.update({ phase: "releasing" });
+  } finally {
+    await stream.close();
+  }
+}

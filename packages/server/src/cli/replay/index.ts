@@ -1,0 +1,19 @@
+/**
+ * replay: brings a target to the state of a Redis from a snapshot and the commands that were logged after it. The
+ * import of an append-only file and `sherd copy --follow` both work this way.
+ *
+ * Invariants
+ * - Each command takes effect exactly once, however often the process or the target is interrupted, because the target
+ *   stores the position in the same transaction as the data (`checkpoint.ts`).
+ * - No key expires at the target before the end (`held-ttls.ts`).
+ * - A command that the target cannot run stops the work or is counted. It is never dropped silently.
+ *
+ * It does not connect to the source, or parse options.
+ */
+export { type Checkpoint, CheckpointKey, type SourcePart } from "./checkpoint.ts";
+export { releasedTime, releaseTtls, TtlHolder } from "./held-ttls.ts";
+export { readSnapshot, replayFile, survey } from "./import-redis.ts";
+export { clearIfNeeded, describeUnsupported, loadSnapshot, mustBeEmpty, mustBeSupported } from "./load.ts";
+export { Replayer, type ReplayOptions } from "./replayer.ts";
+export { databaseIn, isCheckpointKey, type Scope } from "./scope.ts";
+export { slotsMove } from "./translator.ts";

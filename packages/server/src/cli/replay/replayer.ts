@@ -1,0 +1,175 @@
+import { RespError } from "@sherd/client";
+import { SherdError } from "../../core/base/index.ts";
+import { CommandParser, InvalidCommand } from "../rdb/index.ts";
+import { describeBytes, sentence } from "../target/types.ts";
+import type { Checkpoint, CheckpointKey } from "./checkpoint.ts";
+import { TtlHolder } from "./held-ttls.ts";
+import { keyword } from "./rewrite.ts";
+import { deleteKeys, type Scope } from "./scope.ts";
+import { type Action, Translator } from "./translator.ts";
+
+/** A transaction of the source that is larger than this is applied in parts. */
+const TRANSACTION_BYTES_MAX = 32 * 1024 * 1024;
+const TRANSACTION_COMMANDS_MAX = 100_000;
+/** Further omissions are only counted. */
+const NOTICES_MAX = 100;
+/** These errors are about the target or its user, and not about one command. */
+const REFUSES_ALL = new Set(["NOPERM", "NOAUTH", "OOM", "MISCONF", "READONLY"]);
+
+export interface ReplayOptions {
+  /** The name of the source, for messages. */
+  readonly name: string;
+  readonly scope: Scope;
+  /** What the target cannot take is left out, instead of stopping the work. */
+  readonly skipsUnsupported: boolean;
+  readonly notify: (line: string) => void;
+}
+
+/** A command of the source, with the source's state after it. */
+interface Step {
+  readonly action: Action;
+  readonly words: readonly Uint8Array[];
+  readonly offset: number;
+  readonly database: number;
+}
+
+/**
+ * Applies the source's commands to the target, each exactly once. All commands that have arrived go into one
+ * transaction, so the target is always in a state that the source has had.
+ */
+export class Replayer {
+  /** The commands on keys that this process has applied. */
+  commands = 0;
+  /** The offset after the last such command that was not a deletion. */
+  lastWriteOffset = 0;
+  /** Fields that go into every checkpoint. */
+  fields: Partial<Checkpoint> = {};
+  readonly #key: CheckpointKey;
+  readonly #options: ReplayOptions;
+  readonly #holder: TtlHolder;
+  readonly #parser: CommandParser;
+  readonly #translator: Translator;
+  readonly #steps: Step[] = [];
+  #omissions: number;
+  #notices = 0;
+
+  /** The key must have a checkpoint. The input must begin at its offset. */
+  constructor(key: CheckpointKey, options: ReplayOptions) {
+    const { offset, database, held, omissions } = key.current as Checkpoint;
+    this.#key = key;
+    this.#options = options;
+    this.#holder = new TtlHolder(held);
+    this.#parser = new CommandParser(offset);
+    this.#translator = new Translator(options.scope, this.#holder, database);
+    this.#omissions = omissions;
+  }
+
+  /** Applies the commands that these bytes complete, except those of a transaction that has not ended. */
+  async take(chunk: Uint8Array): Promise<void> {
+    const [steps, translator] = [this.#steps, this.#translator];
+    let ready = 0;
+    try {
+      for (const logged of this.#parser.push(chunk)) {
+        const next = translator.next(logged);
+        const action = next instanceof Promise ? await next : next;
+        steps.push({ action, words: logged.words, offset: logged.end, database: translator.database });
+        if (!translator.isInTransaction) ready = steps.length;
+      }
+    } catch (error) {
+      if (!(error instanceof InvalidCommand)) throw error;
+      throw new SherdError("SHERD_RDB_INVALID", `${this.#options.name}: ${error.message}.`);
+    }
+    const openBytes = (steps.at(-1)?.offset ?? 0) - (steps[ready]?.offset ?? Number.POSITIVE_INFINITY);
+    if (openBytes > TRANSACTION_BYTES_MAX || steps.length - ready > TRANSACTION_COMMANDS_MAX) ready = steps.length;
+    await this.#apply(steps.splice(0, ready));
+  }
+
+  /** Stores the count of omissions, which otherwise goes into the next checkpoint. */
+  async flush(): Promise<void> {
+    if (this.#key.current?.omissions !== this.#omissions) await this.#key.update({ omissions: this.#omissions });
+  }
+
+  async #apply(steps: readonly Step[]): Promise<void> {
+    let from = 0;
+    for (const [at, step] of steps.entries()) {
+      const { action } = step;
+      if (action.kind === "command" || action.kind === "nothing") continue;
+      if (action.kind === "unsupported" && this.#options.skipsUnsupported) {
+        this.#omit(step, `was skipped: ${action.reason}.`);
+        continue;
+      }
+      await this.#commit(steps.slice(from, at));
+      await this.#runAlone(step);
+      // The checkpoint must pass this step before the next such step runs, and the next commit includes it.
+      from = at;
+    }
+    await this.#commit(steps.slice(from));
+    await this.flush();
+  }
+
+  async #runAlone(step: Step): Promise<void> {
+    const { action } = step;
+    const { store } = this.#key;
+    if (action.kind === "flush") return deleteKeys(store, action.scope);
+    if (action.kind === "unsupported") return this.#refuse(step, action.reason);
+    if (action.kind !== "code") return;
+    const reply = await store.call(Buffer.alloc(0), action.command);
+    const isRepeatedDelete =
+      keyword(step.words[1]) === "delete" && reply instanceof RespError && /not found/i.test(reply.message);
+    if (reply instanceof RespError && !isRepeatedDelete) this.#refuse(step, reply.message);
+  }
+
+  async #commit(steps: readonly Step[]): Promise<void> {
+    const last = steps.at(-1);
+    if (last === undefined) return;
+    const run = steps.filter((step): step is Step & { action: { kind: "command" } } => step.action.kind === "command");
+    const position = {
+      offset: last.offset,
+      database: last.database,
+      held: this.#holder.held,
+      omissions: this.#omissions,
+    };
+    const next = { ...(this.#key.current as Checkpoint), ...this.fields, ...position };
+    const result = await this.#key.tryCommit(
+      run.map(({ action }) => action),
+      next,
+    );
+    if (result instanceof RespError) return this.#commitInParts(steps, result);
+    this.commands += run.length;
+    this.lastWriteOffset = run.findLast(({ action }) => !action.isDeletion)?.offset ?? this.lastWriteOffset;
+    for (const [at, reply] of result.entries())
+      if (reply instanceof RespError) this.#omit(run[at] as Step, `failed at the target: ${sentence(reply.message)}`);
+  }
+
+  /** The transaction may be too large, or have a command that the target rejects. Bisection finds that one. */
+  async #commitInParts(steps: readonly Step[], refusal: RespError): Promise<void> {
+    const [first] = steps as [Step];
+    if (REFUSES_ALL.has(refusal.kind) || (steps.length === 1 && first.action.kind !== "command")) {
+      const detail = `${this.#key.store.name} refused a transaction: ${sentence(refusal.message)}`;
+      throw new SherdError("SHERD_OPERATION_FAILED", detail);
+    }
+    if (steps.length === 1) {
+      this.#refuse(first, refusal.message);
+      return this.#commit([{ ...first, action: { kind: "nothing" } }]);
+    }
+    await this.#commit(steps.slice(0, steps.length >> 1));
+    await this.#commit(steps.slice(steps.length >> 1));
+  }
+
+  #refuse(step: Step, reason: string): void {
+    if (this.#options.skipsUnsupported) return this.#omit(step, `was skipped: ${sentence(reason)}`);
+    const detail = `${this.#describe(step)} cannot be applied: ${sentence(reason)} All earlier commands have been applied.`;
+    throw new SherdError("SHERD_RDB_UNSUPPORTED", detail);
+  }
+
+  #omit(step: Step, what: string): void {
+    this.#omissions += 1;
+    this.#notices += 1;
+    if (this.#notices <= NOTICES_MAX) this.#options.notify(`${this.#describe(step)} ${what}\n`);
+  }
+
+  #describe({ words: [name, first], offset }: Step): string {
+    const argument = first === undefined ? "" : ` ${describeBytes(first)}`;
+    return `${this.#options.name}: ${keyword(name).toUpperCase()}${argument} (before offset ${offset})`;
+  }
+}

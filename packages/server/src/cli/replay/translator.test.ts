@@ -1,0 +1,89 @@
+import { encodeCommand } from "@sherd/client";
+import fc from "fast-check";
+import { expect, test } from "vitest";
+import { bytesOf, textOf } from "../data/replies.ts";
+import { CommandParser, InvalidCommand } from "../rdb/index.ts";
+import { releasedTime, TtlHolder } from "./held-ttls.ts";
+import type { Scope } from "./scope.ts";
+import { Translator } from "./translator.ts";
+
+const HELD = new TtlHolder().hold(5_000, "key");
+
+/** What the target does for the last of these commands. */
+async function translated(lines: string, scope: Scope = { only: undefined }): Promise<string> {
+  const translator = new Translator(scope, new TtlHolder(), 0);
+  let shown = "";
+  for (const line of lines.split("; ")) {
+    const action = await translator.next({ words: line.split(" ").map(bytesOf), end: 0 });
+    if (action.kind === "command") shown = `${action.database}: ${action.command.map(textOf).join(" ")}`;
+    else shown = action.kind === "unsupported" ? action.reason : action.kind;
+  }
+  return shown;
+}
+
+test.each([
+  ["set k pxat", "0: set k pxat"],
+  ["set k v ifeq ex EXAT 5", `0: set k v pxat ${HELD}`],
+  ["set k v xx keepttl", "0: set k v keepttl"],
+  ["select 3; expireat k 5 gt", `3: pexpireat k ${HELD}`],
+  ["hpexpireat k 5000 nx fields 1 f", `0: hpexpireat k ${HELD} nx fields 1 f`],
+  ["hsetex k fnx pxat 5000 fields 1 ex 1", `0: hsetex k pxat ${HELD} fields 1 ex 1`],
+  ["xadd k idmp p 1 maxlen = 5 limit 100 7-0 limit 1", "0: xadd k maxlen = 5 7-0 limit 1"],
+  ["xtrim k minid = 5-0 limit 100", "0: xtrim k minid = 5-0"],
+  ["xgroup setid k g 5-0", "0: xgroup setid k g 5-0"],
+  ["replconf getack *", "nothing"],
+  ["json.set k $ 1", "sherd has no command JSON.SET"],
+  ["select 16; incr k", "only databases 0 to 15 are supported"],
+])("%s", async (lines, expected) => {
+  expect(await translated(lines)).toBe(expected);
+});
+
+test.each([
+  ["incr k", "nothing"],
+  ["select 2; incr k", "5: incr k"],
+  ["flushall", "5: flushdb"],
+  ["select 2; move k 0", "5: del k"],
+  ["select 2; copy a b db 2", "5: copy a b replace"],
+  ["select 2; copy a b db 1", "nothing"],
+  ["swapdb 0 1", "nothing"],
+  ["move k 2", "MOVE brings keys from a database that is not copied"],
+  ["swapdb 2 1", "SWAPDB brings keys from a database that is not copied"],
+])("with only one database: %s", async (lines, expected) => {
+  expect(await translated(lines, { only: { from: 2, to: 5 } })).toBe(expected);
+});
+
+test("a master of a cluster flushes only its slots, and may not receive others", async () => {
+  const scope: Scope = { only: undefined, slots: [[0, 9]] };
+  expect(await translated("flushall", scope)).toBe("flush");
+  await expect(translated("restore-asking k 0 x", scope)).rejects.toThrow(/Slots of the source cluster have moved/);
+});
+
+test("a held time is released to itself, and a far one is left alone", () => {
+  const { hold } = new TtlHolder();
+  expect(releasedTime(hold(1_800_000_000_000, "key"))).toBe(1_800_000_000_000);
+  expect(hold(Date.now(), "key")).toBeGreaterThan(Date.UTC(3000));
+  for (const far of [Date.UTC(2200), Date.UTC(9999)]) expect(releasedTime(hold(far, "key"))).toBe(far);
+  expect(releasedTime(hold(Date.UTC(3100), "key"))).toBeGreaterThan(Date.UTC(3100));
+});
+
+test("commands and their offsets do not depend on how the stream is split", () => {
+  const command = fc.array(fc.string({ unit: fc.constantFrom("a", "\r", "\n", "*", "$") }), { minLength: 1 });
+  fc.assert(
+    fc.property(fc.array(command), fc.integer({ min: 1, max: 40 }), (commands, size) => {
+      const parts = commands.map((words) => Buffer.concat([Buffer.from("#TS:1\r\n"), encodeCommand(words)]));
+      const [bytes, parser] = [Buffer.concat(parts), new CommandParser(100)];
+      const found: unknown[] = [];
+      for (let at = 0; at < bytes.length; at += size)
+        found.push(...parser.push(bytes.subarray(at, at + size)).map(({ words, end }) => [words.map(textOf), end]));
+      let end = 100;
+      expect(found).toEqual(commands.map((words, at) => [words, (end += parts[at]?.length ?? 0)]));
+    }),
+  );
+});
+
+test.each(["SET k v\r\n", "*1\r\n$1\r\nab\r\n", "*1\r\n$99999999999\r\n", "*-1\r\n", "*".repeat(2_000)])(
+  "invalid commands %#",
+  (text) => {
+    expect(() => new CommandParser(0).push(Buffer.from(text))).toThrow(InvalidCommand);
+  },
+);

@@ -1,0 +1,120 @@
+import { DATABASES, SherdError } from "../../core/base/index.ts";
+import { type Command, textOf } from "../data/index.ts";
+import type { LoggedCommand } from "../rdb/index.ts";
+import type { TtlHolder } from "./held-ttls.ts";
+import { keyword, rewrite, Unsupported } from "./rewrite.ts";
+import { databaseIn, type Scope } from "./scope.ts";
+
+/** What the target must do for one command of the source. */
+export type Action =
+  | { readonly kind: "nothing" }
+  /** A command that runs in a transaction with the checkpoint. */
+  | { readonly kind: "command"; readonly database: number; readonly command: Command; readonly isDeletion: boolean }
+  /** A command on functions or scripts. It runs by itself, and may run twice. */
+  | { readonly kind: "code"; readonly command: Command }
+  /** A flush by one master of a cluster. It runs by itself, and may run twice. */
+  | { readonly kind: "flush"; readonly scope: Scope }
+  | { readonly kind: "unsupported"; readonly reason: string };
+
+const NOTHING: Action = { kind: "nothing" };
+/** These change no data. The last two are about the idempotent producers of a stream, which sherd does not have. */
+const IGNORED = new Set(["ping", "replconf", "publish", "spublish", "xidmprecord", "xcfgset"]);
+/** The source also logs these when keys and fields expire. */
+const DELETIONS = new Set(["del", "unlink", "hdel"]);
+
+/** Follows the source's log, and tells what each command means for the target. */
+export class Translator {
+  /** The source's selected database. */
+  database: number;
+  isInTransaction = false;
+  readonly #scope: Scope;
+  readonly #holder: TtlHolder;
+
+  constructor(scope: Scope, holder: TtlHolder, database: number) {
+    this.#scope = scope;
+    this.#holder = holder;
+    this.database = database;
+  }
+
+  /** It is asynchronous only for rare commands, which saves a promise for the others. */
+  next({ words }: LoggedCommand): Action | Promise<Action> {
+    const refuse = (error: unknown): Action => {
+      if (error instanceof Unsupported) return { kind: "unsupported", reason: error.message };
+      throw error;
+    };
+    try {
+      const action = this.#translate(keyword(words[0]), words);
+      return action instanceof Promise ? action.catch(refuse) : action;
+    } catch (error) {
+      return refuse(error);
+    }
+  }
+
+  #translate(name: string, words: readonly Uint8Array[]): Action | Promise<Action> {
+    if (name === "select") this.database = Number(textOf(words[1]));
+    else if (name === "multi" || name === "exec") this.isInTransaction = name === "multi";
+    else if (name === "function" || name === "script") return { kind: "code", command: repeatable(name, words) };
+    else if (!IGNORED.has(name)) return this.#onKeys(name, words);
+    return NOTHING;
+  }
+
+  #onKeys(name: string, words: readonly Uint8Array[]): Action | Promise<Action> {
+    const scope = this.#scope;
+    if (name === "restore-asking" && scope.slots !== undefined) throw slotsMove();
+    if (name === "flushall") return this.#flush(scope.only?.to);
+    const database = databaseIn(scope, this.database);
+    const isDeletion = DELETIONS.has(name);
+    const action = (command: Command | undefined): Action =>
+      database === undefined || command === undefined ? NOTHING : { kind: "command", database, command, isDeletion };
+    if (scope.only !== undefined && (name === "move" || name === "copy" || name === "swapdb"))
+      return action(withinOneDatabase(name, words, this.database, scope.only.from));
+    if (database === undefined) return NOTHING;
+    if (!(database < DATABASES)) throw new Unsupported(`only databases 0 to ${DATABASES - 1} are supported`);
+    if (name === "flushdb") return this.#flush(database);
+    if (name === "swapdb") return action(words);
+    const command = rewrite(name, words, this.#holder.hold);
+    return command instanceof Promise ? command.then(action) : action(command);
+  }
+
+  /** Undefined means all databases. */
+  #flush(database: number | undefined): Action {
+    const { slots } = this.#scope;
+    const only = database === undefined ? undefined : { from: database, to: database };
+    if (slots !== undefined) return { kind: "flush", scope: { only, slots } };
+    const command = [database === undefined ? "flushall" : "flushdb"];
+    return { kind: "command", database: database ?? 0, command, isDeletion: false };
+  }
+}
+
+export const slotsMove = (): SherdError =>
+  new SherdError(
+    "SHERD_REPLAY_STOPPED",
+    "Slots of the source cluster have moved, and the order of the writes on two masters is unknown. When the move is over, run the command with --start-over.",
+  );
+
+/** Every master of a cluster logs the same FUNCTION commands, and a command may be repeated after a restart. */
+function repeatable(name: string, words: readonly Uint8Array[]): Command {
+  const subcommand = name === "function" ? keyword(words[1]) : "";
+  if (subcommand === "load") return [name, subcommand, "replace", words.at(-1) as Uint8Array];
+  return subcommand === "restore" && keyword(words[3]) !== "flush" ? [...words.slice(0, 3), "replace"] : words;
+}
+
+/**
+ * Translates a command on two databases, of which only `copied` is copied. Returns undefined if the command does not
+ * change that one.
+ */
+function withinOneDatabase(
+  name: string,
+  words: readonly Uint8Array[],
+  selected: number,
+  copied: number,
+): Command | undefined {
+  const numberAt = (at: number): number => Number(textOf(words[at]));
+  const option = words.findIndex((word, at) => at > 2 && keyword(word) === "db");
+  const from = name === "swapdb" ? numberAt(1) : selected;
+  const to = name !== "copy" ? numberAt(2) : option < 0 ? selected : numberAt(option + 1);
+  if (to !== copied && name !== "swapdb") return name === "move" ? ["del", words[1] as Uint8Array] : undefined;
+  if (name === "copy" && from === copied) return [...words.slice(0, 3), "replace"];
+  if (name === "swapdb" && (from === to || (from !== copied && to !== copied))) return undefined;
+  throw new Unsupported(`${name.toUpperCase()} brings keys from a database that is not copied`);
+}

@@ -1,0 +1,165 @@
+import type { Slot } from "../../../base/index.ts";
+import { openPayload, type Vendor } from "../../../rdb/index.ts";
+import { missPage } from "../../../storage/btree/index.ts";
+import { arg } from "../collections/arguments.ts";
+import { abortable, ReplyError } from "../collections/collection.ts";
+import { parseInteger } from "../collections/members.ts";
+import { READS_NO_VALUE } from "../costs.ts";
+import { defineCommands, type ShardCommand } from "../define.ts";
+import { err, errorReply, SYNTAX_ERROR } from "../errors.ts";
+import { replaces } from "../events/key-rules.ts";
+import { expireMoment, invalidExpireTime, PX, PXAT } from "../expire-time.ts";
+import { word } from "../keywords.ts";
+import { bulk } from "../replies.ts";
+import { NONDETERMINISTIC_OUTPUT } from "../tips.ts";
+import { type CommandContext, type CommandSpec, NIL, OK, ONE_KEY, type Reply } from "../types.ts";
+import { dumpValue } from "./dump.ts";
+import { RESTORE_OPCODE } from "./limits.ts";
+import { migratedKeys } from "./migrate.ts";
+import { restoreValue } from "./restore.ts";
+
+type Args = readonly Uint8Array[];
+
+const BUSY_KEY = errorReply("BUSYKEY", "Target key name already exists.");
+const BAD_PAYLOAD = err("DUMP payload version or checksum are wrong");
+
+function parseVendor(args: Args): Vendor {
+  const name = args.length === 1 ? "redis" : word(arg(args, 1));
+  if (name !== "redis" && name !== "valkey") throw new ReplyError(SYNTAX_ERROR);
+  return name;
+}
+
+function dump(context: CommandContext, slot: Slot, args: Args): Reply {
+  const row = context.get(slot, arg(args, 0));
+  if (row === undefined) missPage();
+  const payload = row === null ? undefined : dumpValue(context, slot, arg(args, 0), row, parseVendor(args));
+  return payload === undefined ? NIL : bulk(payload);
+}
+
+interface RestoreOptions {
+  readonly ttlMs: number;
+  readonly isAbsolute: boolean;
+  readonly overwrites: boolean;
+}
+
+/** IDLETIME and FREQ are validated and ignored, because sherd evicts no keys. */
+function parseRestore(args: Args): RestoreOptions {
+  let [isAbsolute, overwrites] = [false, false];
+  let usage: string | undefined;
+  for (let at = 3; at < args.length; at += 1) {
+    const option = word(arg(args, at));
+    if (option === "replace") overwrites = true;
+    else if (option === "absttl") isAbsolute = true;
+    else if ((option === "idletime" || option === "freq") && at + 1 < args.length && (usage ??= option) === option) {
+      at += 1;
+      const value = parseInteger(arg(args, at));
+      if (option === "idletime" && value < 0) throw new ReplyError(err("Invalid IDLETIME value, must be >= 0"));
+      if (option === "freq" && (value < 0 || value > 255))
+        throw new ReplyError(err("Invalid FREQ value, must be >= 0 and <= 255"));
+    } else throw new ReplyError(SYNTAX_ERROR);
+  }
+  const ttlMs = parseInteger(arg(args, 1));
+  if (ttlMs < 0) throw new ReplyError(err("Invalid TTL value, must be >= 0"));
+  return { ttlMs, isAbsolute, overwrites };
+}
+
+function restore(context: CommandContext, slot: Slot, args: Args): Reply {
+  const { ttlMs, isAbsolute, overwrites } = parseRestore(args);
+  const exists = context.exists(slot, arg(args, 0)) ?? missPage();
+  if (exists && !overwrites) return BUSY_KEY;
+  const expiresAtMs = ttlMs === 0 ? 0 : expireMoment(ttlMs, isAbsolute ? PXAT : PX, context.nowMs);
+  if (expiresAtMs === undefined) return invalidExpireTime("restore");
+  if (!context.charge(arg(args, 2).length)) missPage();
+  const payload = openPayload(arg(args, 2));
+  if (payload === undefined) return BAD_PAYLOAD;
+  restoreValue(context, slot, arg(args, 0), payload, expiresAtMs);
+  return OK;
+}
+
+const DUMP = {
+  complexity: "O(N) for a value of N bytes",
+  level: 3,
+  flags: ["readonly"],
+  keys: ONE_KEY,
+  keyUses: ["RO access"],
+  replies: ["bulk", "nil"],
+  tips: [NONDETERMINISTIC_OUTPUT],
+  isReplySelfContained: true,
+  run: abortable(dump),
+} as const satisfies Partial<ShardCommand>;
+
+const RESTORE_ARGUMENTS = "key ttl serialized-value [REPLACE] [ABSTTL] [IDLETIME seconds] [FREQ frequency]";
+const RESTORE = {
+  complexity: "O(N log N) for N elements",
+  opcode: RESTORE_OPCODE,
+  level: 3,
+  arity: -4,
+  flags: ["write", "denyoom"],
+  aclCategories: ["@dangerous"],
+  keys: ONE_KEY,
+  keyUses: ["OW update"],
+  replies: ["simple"],
+  events: replaces("restore"),
+  cost: READS_NO_VALUE,
+  parse: parseRestore,
+  run: abortable(restore),
+} as const satisfies Partial<ShardCommand>;
+
+/** The commands that exchange single values in Redis' serialization format. */
+export const serializationCommands: readonly CommandSpec[] = defineCommands("generic", [
+  {
+    ...DUMP,
+    name: "dump",
+    syntax: "DUMP key",
+    summary: "Returns a value in the serialization format of Redis, for RESTORE.",
+    since: "2.6.0",
+    opcode: 620,
+    arity: 2,
+  },
+  {
+    ...DUMP,
+    name: "sherd.dump",
+    syntax: "SHERD.DUMP key <REDIS | VALKEY>",
+    summary: "Works like DUMP, and chooses whose encoding a hash with field TTLs gets. DUMP uses that of Redis.",
+    since: "",
+    opcode: 624,
+    arity: 3,
+    parse: parseVendor,
+  },
+  {
+    ...RESTORE,
+    name: "restore",
+    syntax: `RESTORE ${RESTORE_ARGUMENTS}`,
+    summary: "Creates a key from a value that DUMP returned in sherd, Redis or Valkey. A TTL of 0 means none.",
+    since: "2.6.0",
+  },
+  {
+    ...RESTORE,
+    name: "restore-asking",
+    syntax: `RESTORE-ASKING ${RESTORE_ARGUMENTS}`,
+    summary: "Works like RESTORE. MIGRATE sends it from a node of a Redis Cluster.",
+    since: "3.0.0",
+    shownFlags: ["write", "denyoom", "asking"],
+  },
+  {
+    name: "migrate",
+    syntax:
+      'MIGRATE host port <key | ""> destination-db timeout [COPY] [REPLACE] [AUTH password | AUTH2 username password] [KEYS key [key ...]]',
+    summary: "Moves keys to a Redis, a Valkey or another sherd cluster. A key is deleted here once the target has it.",
+    since: "2.6.0",
+    complexity: "O(N) for values of N bytes",
+    arity: -6,
+    flags: ["write"],
+    aclCategories: ["@dangerous"],
+    keys: { first: 3, last: 3, step: 1 },
+    keysIn: migratedKeys,
+    keySpecs: [
+      { use: "RW access delete", at: 3 },
+      { use: "RW access delete", afterWord: "KEYS", from: -2, isList: true },
+    ],
+    keyUses: ["RW access delete"],
+    replies: ["simple"],
+    tips: [NONDETERMINISTIC_OUTPUT],
+    waits: true,
+  },
+]);

@@ -1,0 +1,139 @@
+import { spawn } from "node:child_process";
+import { randomBytes, timingSafeEqual } from "node:crypto";
+import { once } from "node:events";
+import { type AddressInfo, createServer, type Socket } from "node:net";
+import type { Readable } from "node:stream";
+import { setTimeout as sleep } from "node:timers/promises";
+import { fileURLToPath } from "node:url";
+import { ClientError, encodeCommand, RespConnection, RespError } from "@sherd/client";
+import type { RdbJob, RemoteServer, Transfers } from "../../core/service/admin/index.ts";
+import type { Connections } from "../../core/service/connection/index.ts";
+import type { TlsPort } from "../../platform/tls/index.ts";
+import { RespSockets } from "./server.ts";
+
+const PROGRAM = fileURLToPath(new URL("../../../bin/sherd.cjs", import.meta.url));
+const LOOPBACK = "127.0.0.1";
+/** The export pauses while the client has this many bytes to read, and is checked at this interval. */
+const PENDING_BYTES_MAX = 1024 * 1024;
+const PENDING_CHECK_MS = 5;
+/** A client that reads nothing for this long loses its export, which keeps a snapshot open. */
+const STALLED_MS_MAX = 60_000;
+/** The time in which a connection to the private port must send the token. */
+const TOKEN_TIMEOUT_MS = 10_000;
+const PRIVATE_CONNECTIONS_MAX = 256;
+/** The end of the export's messages that is kept for the error. */
+const MESSAGE_CHARACTERS_MAX = 2_000;
+
+export interface TransferOptions {
+  readonly connections: () => Connections;
+  /** If the client ports use TLS, MIGRATE does too, with the same certificate and CA. */
+  readonly tls: TlsPort | undefined;
+  readonly onExportFailed: (message: string) => void;
+}
+
+/** The sockets of MIGRATE and the process of SYNC. */
+export const nodeTransfers = (options: TransferOptions): Transfers => ({
+  connect: (host, port, timeoutMs) => connect(host, port, timeoutMs, options.tls),
+  exportRdb(job) {
+    const cancelled = new AbortController();
+    runExport(job, options.connections(), cancelled.signal).then(
+      () => job.done(undefined),
+      ({ message }: Error) => {
+        if (!cancelled.signal.aborted) options.onExportFailed(message);
+        job.done(message);
+      },
+    );
+    return () => cancelled.abort();
+  },
+});
+
+function connect(host: string, port: number, timeoutMs: number, tlsPort: TlsPort | undefined): RemoteServer {
+  const tls = tlsPort && { secureContext: tlsPort.identity.certificate.context };
+  const connection = new RespConnection({ host, port, tls, connectTimeoutMs: timeoutMs, replyTimeoutMs: timeoutMs });
+  return {
+    call: (command, done) =>
+      connection.send(command, (result) => {
+        if (result instanceof ClientError) done({ status: "lost", text: result.message.split(". ", 1).join() });
+        else if (result instanceof RespError) done({ status: "refused", text: result.message });
+        // The key is deleted after this, so only the reply that RESTORE has counts as success.
+        else done(result === "OK" ? { status: "done" } : { status: "lost", text: "the reply is not OK" });
+      }),
+    close: () => connection.destroy(),
+  };
+}
+
+/**
+ * Runs `sherd export` in a process of its own, which keeps its work and its memory away from the node's event loop.
+ * The node does not know the user's password, so the process connects to a private port that only it has the token for.
+ */
+async function runExport(job: RdbJob, connections: Connections, signal: AbortSignal): Promise<void> {
+  const token = randomBytes(32).toString("hex");
+  const sockets = new RespSockets(connections, false);
+  const accepted = new Set<Socket>();
+  const server = createServer({ allowHalfOpen: true, noDelay: true }, (socket) => {
+    accepted.add(socket.on("close", () => accepted.delete(socket)));
+    expectToken(socket, token, () => {
+      const connection = sockets.accept(socket);
+      // The user's rules may have changed since SYNC arrived.
+      if (connection !== undefined) connection.user = job.user && connections.access.renewed(job.user);
+    });
+  });
+  server.maxConnections = PRIVATE_CONNECTIONS_MAX;
+  try {
+    await once(server.listen(0, LOOPBACK), "listening");
+    await runProgram(job, (server.address() as AddressInfo).port, token, signal);
+  } finally {
+    server.close();
+    for (const socket of accepted) socket.destroy();
+  }
+}
+
+/** The client sends AUTH with the token, and perhaps further commands behind it. */
+function expectToken(socket: Socket, token: string, accept: () => void): void {
+  const expected = encodeCommand(["AUTH", "default", token]);
+  const check = (): void => {
+    const given = socket.read(expected.length) as Buffer | null;
+    if (given === null) return;
+    socket.off("readable", check).setTimeout(0);
+    if (given.length !== expected.length || !timingSafeEqual(given, expected)) return void socket.destroy();
+    socket.write("+OK\r\n");
+    accept();
+  };
+  socket.on("error", () => socket.destroy()).setTimeout(TOKEN_TIMEOUT_MS, () => socket.destroy());
+  socket.on("readable", check);
+}
+
+async function runProgram(job: RdbJob, port: number, token: string, signal: AbortSignal): Promise<void> {
+  const inherited = Object.entries(process.env).filter(([name]) => !/^(SHERD_|NODE_OPTIONS$)/.test(name));
+  const address = ["--host", LOOPBACK, "--port", String(port), "--only-this-address"];
+  const child = spawn(
+    process.execPath,
+    [PROGRAM, "export", "--format", "rdb", "--rdb-target", job.target, ...address],
+    {
+      env: { ...Object.fromEntries(inherited), SHERD_PASSWORD: token },
+      stdio: ["ignore", "pipe", "pipe"],
+      signal,
+    },
+  );
+  let messages = "";
+  child.stderr.setEncoding("utf8").on("data", (text: string) => {
+    messages = (messages + text.replace(/^export: \d+ %.*\n/gm, "")).slice(-MESSAGE_CHARACTERS_MAX);
+  });
+  try {
+    const [[code]] = await Promise.all([once(child, "close"), relay(child.stdout, job.output, signal)]);
+    if (code !== 0) throw new Error(messages.trim() || "its process was killed");
+  } finally {
+    child.kill();
+  }
+}
+
+async function relay(input: Readable, output: RdbJob["output"], signal: AbortSignal): Promise<void> {
+  for await (const chunk of input as AsyncIterable<Buffer>) {
+    signal.throwIfAborted();
+    output.write(chunk);
+    for (const sinceMs = performance.now(); output.pendingBytes > PENDING_BYTES_MAX; ) {
+      if (performance.now() - sinceMs > STALLED_MS_MAX) throw new Error("the client does not read the file");
+      await sleep(PENDING_CHECK_MS, undefined, { signal });
+    }
+  }
+}

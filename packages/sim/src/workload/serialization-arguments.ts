@@ -1,0 +1,49 @@
+import { latin1, latin1Bytes } from "sherd/core/base";
+import { encodeValue, streamIdOf, type ValueSource } from "sherd/core/rdb";
+import type { CommandGenerator } from "./command-generator.ts";
+
+type Arguments = (draw: CommandGenerator) => readonly string[];
+
+/** Enough elements for several pages. */
+const ELEMENTS_MAX = 120;
+/** Long past, and beyond all clocks of a run. */
+const FIELD_TIMES = ["0", "0", "1000", "5000000000000"];
+
+function valueOf(draw: CommandGenerator): ValueSource {
+  const count = 1 + draw.below(draw.one("few", "many") === "few" ? 3 : ELEMENTS_MAX);
+  const members = Array.from({ length: count }, (_, at) => latin1Bytes(`member-${at}`));
+  const value = latin1Bytes(draw.value());
+  const type = draw.one("string", "list", "set", "zset", "hash", "stream");
+  if (type === "string") return { type, length: value.length, pieces: [value] };
+  if (type === "list" || type === "set") return { type, count, members };
+  if (type === "zset") return { type, count, members: members.map((member) => ({ member, score: draw.below(50) })) };
+  if (type === "hash") {
+    const fields = members.map((name) => ({ name, value, expiresAtMs: Number(draw.one(...FIELD_TIMES)) }));
+    return { type, count, earliestExpiryMs: 1, fields };
+  }
+  const entries = members.map((name, at) => ({ id: streamIdOf(BigInt(at), 1n), fields: [name, value] }));
+  const lastId = streamIdOf(BigInt(count), 0n);
+  const pending = entries.map(({ id }) => ({ id, consumer: 0, deliveredMs: 1, deliveries: 1 }));
+  const name = latin1Bytes("a");
+  const group = { name, lastId, entriesRead: count, consumers: [{ name, seenMs: 1, activeMs: 1 }], pending };
+  return {
+    type: "stream",
+    entries: () => entries,
+    state: { lastId, maxDeletedId: 0n, entriesAdded: count, groups: [group] },
+  };
+}
+
+/** One payload in ten has a wrong checksum. */
+const restore: Arguments = (draw) => [
+  draw.key(),
+  draw.one("0", draw.ms()),
+  latin1(encodeValue(valueOf(draw), draw.one("redis", "valkey") === "redis" ? "redis" : "valkey")) +
+    (draw.below(10) === 0 ? "x" : ""),
+  ...(draw.below(4) === 0 ? [] : ["replace"]),
+];
+
+export const SERIALIZATION_ARGUMENTS: Readonly<Record<string, Arguments>> = {
+  restore,
+  "restore-asking": restore,
+  "sherd.dump": (draw) => [draw.key(), draw.one("redis", "valkey")],
+};
