@@ -130,9 +130,10 @@ async function ask(): Promise<boolean> {
   const lines = createInterface({ input: process.stdin, terminal: false });
   try {
     for await (const line of lines) return line.trim() === "recover";
-    process.stdout.write("\n");
     return false;
   } finally {
+    // Only a terminal echoes the end of the line.
+    if (!process.stdin.isTTY) process.stdout.write("\n");
     lines.close();
   }
 }

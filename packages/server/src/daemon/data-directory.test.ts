@@ -1,7 +1,8 @@
-import { chmodSync, mkdtempSync, rmSync, statSync } from "node:fs";
+import { chmodSync, existsSync, mkdtempSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
+import { clusterId } from "../core/base/index.ts";
 import { parseClusterFile } from "./cluster-file.ts";
 import { openDataDirectory } from "./data-directory.ts";
 
@@ -20,4 +21,15 @@ test("other users of the host cannot read a data directory, unless the administr
   chmodSync(path, 0o750);
   await (await openDataDirectory(path, FILE, "a")).release();
   expect(statSync(path).mode & 0o777).toBe(0o750);
+});
+
+test("a node that joins as a new member keeps nothing of its attempt to bootstrap", async () => {
+  const parent = mkdtempSync(join(tmpdir(), "sherd-"));
+  onTestFinished(() => rmSync(parent, { recursive: true }));
+  const directory = await openDataDirectory(join(parent, "a"), FILE, "a");
+  const leftovers = ["peers", "log/00000001.segment", "store/CURRENT"].map((name) => join(directory.path, name));
+  for (const path of leftovers) writeFileSync(path, "");
+  directory.enter(clusterId("b".repeat(40)));
+  await directory.release();
+  expect(leftovers.filter((path) => existsSync(path))).toEqual([]);
 });

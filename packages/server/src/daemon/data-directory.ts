@@ -1,11 +1,12 @@
-import { accessSync, constants, existsSync, readdirSync } from "node:fs";
+import { accessSync, constants, existsSync, readdirSync, rmSync } from "node:fs";
 import { dirname, join, relative, resolve } from "node:path";
 import { bootCounter, type ClusterId, SherdError } from "../core/base/index.ts";
 import { DirectoryLevels, type NodeAddresses } from "../core/replication/cluster/index.ts";
+import { PEERS_FILE } from "../core/transport/index.ts";
 import { lockDirectory } from "../platform/disk/index.ts";
 import { explainPermissionError } from "../platform/owner.ts";
 import type { ClusterFile } from "./cluster-file.ts";
-import { ensureDirectory, writeFileDurably } from "./durable-file.ts";
+import { ensureDirectory, syncDirectory, writeFileDurably } from "./durable-file.ts";
 import {
   asMember,
   checkForeign,
@@ -83,7 +84,10 @@ export async function openDataDirectory(
         identity: opened,
         isNew: !isMember(opened) && !isBootstrapped(path),
         levels: new DirectoryLevels(opened.levels, (levels) => void write({ ...identity, levels })),
-        enter: (cluster) => write(asMember(identity, cluster)),
+        enter: (cluster) => {
+          discardBootstrapAttempt(path);
+          return write(asMember(identity, cluster));
+        },
         countStart: () => write({ ...identity, bootCounter: bootCounter(identity.bootCounter + 1) }),
         writeRunFile: (news) => {
           run = { ...run, ...news };
@@ -96,6 +100,19 @@ export async function openDataDirectory(
       throw error;
     }
   });
+}
+
+/**
+ * A new directory tries to bootstrap if it reaches no member, and is refused when it does reach one. It has then neither voted
+ * nor acknowledged anything, but its replicas and its peers have the ids of the cluster file, which a new member must not use.
+ */
+function discardBootstrapAttempt(path: string): void {
+  const { log, store } = dataPaths(path);
+  for (const directory of [log, store]) {
+    for (const name of readdirSync(directory)) rmSync(join(directory, name), { recursive: true });
+    syncDirectory(directory);
+  }
+  rmSync(join(path, PEERS_FILE), { force: true });
 }
 
 /**

@@ -16,5 +16,6 @@
  * It does not: interpret messages, retransmit lost ones, decide membership, or encrypt.
  */
 export { JoinClient } from "./join-client.ts";
+export { PEERS_FILE } from "./peer-registry.ts";
 export { openPeers } from "./peers.ts";
 export type { NodeAddressBook, PeerIdentity, Peers, PeersDisk, PeersHandler, PeersMap, PeersOptions } from "./types.ts";
