@@ -37,7 +37,7 @@ export function register(program: Command): void {
         "--data <directory>",
         "read the data directory of a stopped node instead of a running store (repeatable)",
       )
-        .argParser((directory: string, others: readonly string[] = []) => [...others, directory])
+        .argParser((directory: string, others: readonly string[] | undefined) => [...(others ?? []), directory])
         .conflicts("requireSnapshot"),
     )
     .action((file: string, options: ExportOptions) =>
