@@ -1,6 +1,7 @@
 import { execFile, spawnSync } from "node:child_process";
 import {
   copyFileSync,
+  cpSync,
   existsSync,
   mkdtempSync,
   readdirSync,
@@ -17,6 +18,7 @@ import { gzipSync } from "node:zlib";
 import { RespConnection, RespError } from "@sherd/client";
 import { SHERD_CLI, sherd } from "@sherd/testkit";
 import { afterAll, beforeAll, beforeEach, describe, expect, onTestFinished, test } from "vitest";
+import { KEY_BYTES_MAX } from "../../packages/server/src/core/base/index.ts";
 import { bytesFrom } from "../../packages/server/src/core/rdb/testing/payloads.ts";
 import { TestCluster } from "../harness/cluster.ts";
 import { ask, contentsOf } from "../harness/contents.ts";
@@ -164,9 +166,11 @@ describe.each(REDIS_PROGRAMS)("%s", (program) => {
     );
     const expected = await contentsOf(source.port, DATABASES);
     await Promise.all(["MULTI", "SET torn 1", "SET torn 2", "EXEC"].map((line) => ask(connection, line)));
-    const files = join(source.directory, "appendonlydir");
+    const files = join(directory, "appendonlydir");
+    // The server goes on appending to its own files.
+    cpSync(join(source.directory, "appendonlydir"), files, { recursive: true });
     const last = join(files, readdirSync(files).find((name) => name.includes("incr")) as string);
-    truncateSync(last, statSync(last).size - 3);
+    truncateSync(last, readFileSync(last).lastIndexOf("EXEC"));
 
     await ask(node, "SET other 1");
     expect(await onCluster("import", files)).toMatchObject({
@@ -235,19 +239,20 @@ test("what cannot be stored is named before anything is stored, and so is a corr
 
 const SAMPLES = process.env["SHERD_TEST_RDB_SAMPLES"];
 
-test
-  .skipIf(SAMPLES === undefined)
-  .each(SAMPLES === undefined ? [""] : readdirSync(SAMPLES).filter((name) => name.endsWith(".rdb")))(
-  "the sample %s gives the data that a server loads from it",
-  async (name) => {
-    const file = join(directory, name);
-    copyFileSync(join(SAMPLES as string, name), file);
-    const isValkey = readFileSync(file, "latin1").startsWith("VALKEY");
-    const program = REDIS_PROGRAMS.findLast((one) => one.includes("valkey") === isValkey) as string;
-    const server = await loading(program, name);
-    await succeeds("import", file);
-    const all = Array.from({ length: 16 }, (_, database) => database);
-    expect(await contentsOf(port, all)).toEqual(await contentsOf(server.port, all));
-    expect(await ask(node, "FUNCTION LIST WITHCODE")).toEqual(await ask(server.connection, "FUNCTION LIST WITHCODE"));
-  },
-);
+const samples = SAMPLES === undefined ? [] : readdirSync(SAMPLES).filter((name) => name.endsWith(".rdb"));
+
+test.for(samples)("the sample %s gives the data that a server loads from it", async (name, { skip }) => {
+  const file = join(directory, name);
+  copyFileSync(join(SAMPLES as string, name), file);
+  // No single server loads every version, and newer ones reject some files of very old ones.
+  let server: RedisServer | undefined;
+  for (const program of REDIS_PROGRAMS) server ??= await loading(program, name).catch(() => undefined);
+  if (server === undefined) return skip("no installed server loads this file");
+  const tooLong = ((await ask(server.connection, "KEYS *")) as string[]).filter(({ length }) => length > KEY_BYTES_MAX);
+  for (const key of tooLong) await ask(server.connection, `DEL ${key}`);
+  const { code, output } = await onCluster("import", file, "--skip-unsupported");
+  expect(code, output).toBe(tooLong.length > 0 ? 1 : 0);
+  const all = Array.from({ length: 16 }, (_, database) => database);
+  expect(await contentsOf(port, all)).toEqual(await contentsOf(server.port, all));
+  expect(await ask(node, "FUNCTION LIST WITHCODE")).toEqual(await ask(server.connection, "FUNCTION LIST WITHCODE"));
+});

@@ -117,7 +117,11 @@ async function withSpool<T>({ spoolDirectory }: FollowOptions, body: () => Promi
         ? stopped(`Another \`sherd copy\` uses ${spoolDirectory}. Stop it first, or choose another --spool.`)
         : cause;
     });
-    return body().finally(() => lock.release());
+    try {
+      return await body();
+    } finally {
+      await lock.release();
+    }
   });
 }
 

@@ -78,6 +78,10 @@ export class SpoolApplier {
       }
     }
     const stream = new ByteStream(untilAborted());
-    return read(stream).finally(() => stream.close());
+    try {
+      return await read(stream);
+    } finally {
+      await stream.close();
+    }
   }
 }

@@ -96,12 +96,14 @@ export async function readSnapshot(
   if (snapshot === undefined) return { keys: 0, leftOut: new LeftOut() };
   handlers.onChecked(snapshot.keys);
   const stream = new ByteStream(input.open());
-  const contents = await readRdb(stream, input.name, { take: (records) => handlers.take(records) }).finally(() =>
-    stream.close(),
-  );
-  await handlers.takeExtras({ scripts: contents.scripts, functions: contents.functions });
-  notify(describeModules(contents));
-  return { keys: contents.keys, leftOut: contents.unsupported };
+  try {
+    const contents = await readRdb(stream, input.name, { take: (records) => handlers.take(records) });
+    await handlers.takeExtras({ scripts: contents.scripts, functions: contents.functions });
+    notify(describeModules(contents));
+    return { keys: contents.keys, leftOut: contents.unsupported };
+  } finally {
+    await stream.close();
+  }
 }
 
 /**

@@ -62,7 +62,7 @@ export async function loadSnapshot(
   const holder = new TtlHolder();
   const omissions = (): number => start.omissions + countOf(writer.written.leftOut);
   let [keys, savedAtMs] = [start.keys, performance.now()];
-  const contents = await readRdb(stream, options.name, {
+  const reading = readRdb(stream, options.name, {
     databaseFor: (database) => databaseIn(options.scope, database),
     mapExpiry: holder.hold,
     skippedKeys: start.keys,
@@ -75,8 +75,11 @@ export async function loadSnapshot(
       await key.update({ keys, omissions: omissions() });
       savedAtMs = performance.now();
     },
-    // Writes that are still in flight could overtake the next load.
-  }).finally(() => writer.end());
+  });
+  // Also after a failure, writes that are still in flight could overtake the next load.
+  await Promise.allSettled([reading]);
+  await writer.end();
+  const contents = await reading;
   const code = [
     await storeScripts(store, { texts: contents.scripts }),
     await storeFunctions(store, { texts: contents.functions }, true),

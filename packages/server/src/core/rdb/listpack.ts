@@ -27,7 +27,10 @@ export interface Elements {
 /** The number of 7-bit groups in an element's size. */
 const groupsOf = (size: number): number => Math.max(1, Math.ceil((32 - Math.clz32(size)) / 7));
 
-/** Redis writes a leading zero group for a size of two or more groups that are all ones. */
+/**
+ * Older servers, such as Redis 7.0, write a leading zero group for a size of two or more groups that are all ones.
+ * Current ones do not, and neither kind reads the other's form. Both forms are read here, and the current one is written.
+ */
 const isPadded = (size: number): boolean => size > 127 && size === 2 ** (7 * groupsOf(size)) - 1;
 
 export class ListpackReader implements Elements {
@@ -122,7 +125,7 @@ export class ListpackWriter {
 
   #endElement(from: number): void {
     const size = this.#out.length - from;
-    const groups = groupsOf(size) + (isPadded(size) ? 1 : 0);
+    const groups = groupsOf(size);
     for (let group = groups - 1; group >= 0; group -= 1)
       this.#out.u8(((size >>> (7 * group)) & 0x7f) | (group === groups - 1 ? 0 : 0x80));
     this.#count += 1;

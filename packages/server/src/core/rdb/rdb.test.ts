@@ -273,7 +273,9 @@ test("any input is decoded or rejected, and the size of its chunks makes no diff
     }
   };
   fc.assert(
-    fc.property(mutated(samples), (file) => void expect(outcome(file, 5)).toEqual(outcome(file, 1_000))),
+    fc.property(mutated(samples), (file) => {
+      expect(outcome(file, 5)).toEqual(outcome(file, 1_000));
+    }),
     { numRuns: scaled(1_500) },
   );
 });

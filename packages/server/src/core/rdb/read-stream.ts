@@ -48,15 +48,15 @@ export class StreamReader {
       if (baseId.length !== ID_BYTES) invalid("a node of a stream has no valid id");
       this.#readNode(idOfBytes(baseId), new ListpackReader(yield* input.string()));
     }
-    // Some releases of Redis have stored a wrong length, so the entries are counted instead.
-    yield* input.length();
+    // Some releases of Redis have stored a wrong length, so it is not compared with the entries.
+    const length = yield* input.length();
     const lastId = yield* this.#id();
     if (lastId < this.#topId) invalid("a stream has an entry after its last id");
     const hasCounters = this.#type >= Type.streamWithCounters;
     // The id of the first entry is known already.
     if (hasCounters) yield* this.#id();
     const maxDeletedId = hasCounters ? yield* this.#id() : 0n;
-    const added = hasCounters ? yield* input.length() : 0;
+    const added = hasCounters ? yield* input.length() : length;
     // The counter must be able to grow.
     if (added > 2 ** 52) invalid("a stream counts more than 2^52 added entries");
     const groups: StreamGroup[] = [];

@@ -10,7 +10,7 @@ import { Rows, shown } from "../testing/rows.ts";
 const many = (count: number, make: (n: number) => string): string =>
   Array.from({ length: count }, (_, n) => make(n)).join(" ");
 const LONG = "long".repeat(2_000);
-/** A listpack stores the size of this element in a special way. */
+/** Redis 7.0 and current servers disagree on how a listpack stores the size of this element. */
 const BOUNDARY = "x".repeat(16_378);
 const FAR_MS = 4_000_000_000_000;
 
@@ -42,11 +42,12 @@ const LARGE: readonly Case[] = [
   [[`zadd k 7 ${LONG} ${many(900, (n) => `${n / 4} m${n}`)}`], "zrange k 0 -1 withscores"],
   [[`hset k f ${LONG} ${many(900, (n) => `f${n} ${n}`)}`], `hmget k f ${many(900, (n) => `f${n}`)}`],
   [
-    [`xadd k 1-0 f ${BOUNDARY} g v`, ...Array.from({ length: 250 }, (_, n) => `xadd k ${n + 2}-0 f${n % 2} ${n}`)],
+    [`xadd k 1-0 f ${LONG} g v`, ...Array.from({ length: 250 }, (_, n) => `xadd k ${n + 2}-0 f${n % 2} ${n}`)],
     "xrange k - +",
   ],
   [["xadd k maxlen 0 5-5 f v"], "xadd k 5-* f v"],
 ];
+const BOUNDARY_ENTRY: Case = [[`xadd k 1-0 f ${BOUNDARY} g v`], "xrange k - +"];
 const FIELD_TTLS: Case = [["hset k f 1 g 2", `hpexpireat k ${FAR_MS} fields 1 f`], "hpexpiretime k fields 2 f g"];
 
 function built([build]: Case): Rows {
@@ -137,8 +138,10 @@ function fuzz(payloads: readonly Uint8Array[], version: number): void {
     fc.property(mutated(payloads.map((payload) => payload.subarray(0, -10))), (body) => {
       rows.ask("del k");
       const reply = restore(rows, sealed(body, version));
-      if (reply !== "OK")
-        return void expect([reply, rows.rows.size]).toEqual([expect.stringMatching(/Bad data format/), 0]);
+      if (reply !== "OK") {
+        expect([reply, rows.rows.size]).toEqual([expect.stringMatching(/Bad data format/), 0]);
+        return;
+      }
       accepted += 1;
       if (rows.rows.size > 0) expect(restore(rows, dumpOf(rows, "dump", "k"), "0", "replace")).toBe("OK");
       for (const line of USES) rows.ask(line);
@@ -152,7 +155,12 @@ const asText = (_: string, value: unknown): unknown => (value instanceof Uint8Ar
 
 const SERVERS = [
   { program: "redis-server", isThere: redisVersion() !== undefined, version: 10, extra: [] },
-  { program: "valkey-server", isThere: valkeyVersion() !== undefined, version: 80, extra: [FIELD_TTLS] },
+  {
+    program: "valkey-server",
+    isThere: valkeyVersion() !== undefined,
+    version: 80,
+    extra: [FIELD_TTLS, BOUNDARY_ENTRY],
+  },
 ];
 
 describe.each(SERVERS)("with $program", ({ program, isThere, version, extra }) => {
@@ -183,7 +191,7 @@ describe.each(SERVERS)("with $program", ({ program, isThere, version, extra }) =
 
   test.skipIf(!isThere)("RESTORE is safe against mutations of the server's payloads", async () => {
     const payloads: Uint8Array[] = [];
-    for (const one of [...SMALL, ...SMALL.slice(-1), ...extra]) payloads.push(await theirDump(one));
+    for (const one of [...SMALL, ...SMALL.slice(-1), ...extra.slice(0, 1)]) payloads.push(await theirDump(one));
     fuzz(payloads, version);
   });
 });
