@@ -19,6 +19,7 @@ import org.redisson.api.FunctionResult;
 import org.redisson.api.RLock;
 import org.redisson.api.RateType;
 import org.redisson.api.RedissonClient;
+import org.redisson.api.SortOrder;
 import org.redisson.api.TransactionOptions;
 import org.redisson.api.geo.GeoEntry;
 import org.redisson.api.geo.GeoSearchArgs;
@@ -38,12 +39,16 @@ public class Uses {
   }
 
   static RedissonClient client;
+  /** As in Redis Cluster, the keys of a cluster client's transaction need a common hash tag. */
+  static String tag;
   static boolean hasFailed;
 
   public static void main(String[] args) {
     String address = "redis://" + args[args.length - 2] + ":" + args[args.length - 1];
     var config = new Config();
-    if (args[0].equals("cluster")) config.useClusterServers().addNodeAddress(address);
+    boolean isCluster = args[0].equals("cluster");
+    tag = isCluster ? "{tag}" : "";
+    if (isCluster) config.useClusterServers().addNodeAddress(address);
     else config.useSingleServer().setAddress(address);
     client = Redisson.create(config);
     run("locks", Uses::locks);
@@ -177,7 +182,7 @@ public class Uses {
     var list = client.<String>getList("list", StringCodec.INSTANCE);
     list.addAll(List.of("3", "1"));
     list.add(1, "2");
-    expect(list.readSort(org.redisson.api.SortOrder.ASC), List.of("1", "2", "3"));
+    expect(list.readSort(SortOrder.ASC), List.of("1", "2", "3"));
     var multimap = client.getSetMultimap("multimap");
     multimap.putAll("k", List.of(1, 2));
     expect(multimap.removeAll("k"), Set.of(1, 2));
@@ -202,14 +207,14 @@ public class Uses {
 
   static void transactions() {
     var batch = client.createBatch(BatchOptions.defaults().executionMode(BatchOptions.ExecutionMode.IN_MEMORY_ATOMIC));
-    batch.getAtomicLong("{batch}a").addAndGetAsync(2);
-    batch.getAtomicLong("{batch}b").addAndGetAsync(3);
+    batch.getAtomicLong(tag + "a").addAndGetAsync(2);
+    batch.getAtomicLong(tag + "b").addAndGetAsync(3);
     expect(batch.execute().getResponses(), List.of(2L, 3L));
     var transaction = client.createTransaction(TransactionOptions.defaults().timeout(60, SECONDS));
-    transaction.getMap("accounts").put("ada", 10);
-    transaction.getBucket("last change").set("ada");
+    transaction.getMap(tag + "accounts").put("ada", 10);
+    transaction.getBucket(tag + "last change").set("ada");
     transaction.commit();
-    expect(client.getMap("accounts").get(client.getBucket("last change").get()), 10);
+    expect(client.getMap(tag + "accounts").get(client.getBucket(tag + "last change").get()), 10);
   }
 
   static void functions() {

@@ -23,6 +23,8 @@ const HEADER_BYTES_MAX = 1_024;
 export async function readFunctions(store: Store): Promise<StoredFunctions> {
   const reply = await store.call(ANY_KEY, ["FUNCTION", "LIST", "WITHCODE"]);
   if (isUnknownCommand(reply)) return { texts: [] };
+  // Proxies and hosted servers reject the command in their own words.
+  if (reply instanceof RespError && reply.kind === "ERR") return { texts: [], refusal: sentence(reply.message) };
   if (reply instanceof RespError) return refused(store, "reading", reply);
   return { texts: listOf(reply).map((library) => fieldsOf(library).get("library_code") as Uint8Array) };
 }
