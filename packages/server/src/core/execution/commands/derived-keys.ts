@@ -1,4 +1,4 @@
-import { type GroupId, inAnySlots, SLOT_COUNT, type Slot, slot as toSlot } from "../../base/index.ts";
+import { type GroupId, groupId, inAnySlots, SLOT_COUNT, type Slot, slot as toSlot } from "../../base/index.ts";
 import { errorReply } from "./errors.ts";
 import type { DerivedKeys } from "./key-specs.ts";
 import { slotOfKey } from "./slots.ts";
@@ -9,7 +9,12 @@ type ShardOf = (slot: Slot) => GroupId | undefined;
 const OPEN = 0x7b;
 const CLOSE = 0x7d;
 
+/** Puts all slots into one shard, as they are for the coordinator. */
+export const ONE_SHARD: ShardOf = () => groupId(1);
+
+/** This may look at every slot, so a caller that asks repeatedly should keep the answer. */
 export function hasOtherShards(shardOf: ShardOf): boolean {
+  if (shardOf === ONE_SHARD) return false;
   const last = shardOf(toSlot(SLOT_COUNT - 1));
   for (let slot = 0; slot < SLOT_COUNT; slot += 1) if (shardOf(toSlot(slot)) !== last) return true;
   return false;

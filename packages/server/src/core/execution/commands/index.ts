@@ -23,7 +23,7 @@ export { readsValues, valueKeysOf } from "./costs.ts";
 export { databaseNamed } from "./databases.ts";
 export { NUMBER_BYTES_MAX } from "./decimal.ts";
 export { defineInternalCommand, type FixedLevel } from "./define.ts";
-export { hasOtherShards } from "./derived-keys.ts";
+export { hasOtherShards, ONE_SHARD } from "./derived-keys.ts";
 export { categoriesOf, commandDocs, commandEntry, keysAndFlags } from "./describe.ts";
 export {
   crossShard,

@@ -29,6 +29,7 @@ import {
   NOT_AN_INTEGER,
   NOT_RESIDENT,
   OK,
+  ONE_SHARD,
   parseInt64,
   parseTimeoutMs,
   quoted,
@@ -113,6 +114,13 @@ export class Calls implements Commands {
   readonly #writer: ReplyWriter = new ReplyWriter();
   /** The instance's instruction budget at the time of the last charge. */
   #budget = 0;
+  /** Whether the run's shard lacks some slots, once a call has needed to know. */
+  #hasOtherShards: boolean | undefined;
+
+  get #isOnlyShard(): boolean {
+    this.#hasOtherShards ??= hasOtherShards(this.#run.shardOf);
+    return !this.#hasOtherShards;
+  }
 
   get #run(): Run {
     return this.#current as Run;
@@ -128,6 +136,7 @@ export class Calls implements Commands {
     this.#current = run;
     this.#slot = run.slot;
     this.#budget = budget;
+    this.#hasOtherShards = undefined;
     this.missed = 0;
     this.#speculation.reset();
     if (this.effects.length > 0) this.effects = [];
@@ -190,9 +199,9 @@ export class Calls implements Commands {
   }
 
   #executeOnKeyspace(spec: CommandSpec, args: readonly Uint8Array[]): Reply {
-    const { context, isRead, readOnly, shardOf } = this.#run;
+    const { context, isRead, readOnly } = this.#run;
     if (readOnly && isWrite(spec)) return NO_WRITES;
-    const needsCoordinator = isWrite(spec) ? context.databases === undefined : isRead || hasOtherShards(shardOf);
+    const needsCoordinator = isWrite(spec) ? context.databases === undefined : isRead || !this.#isOnlyShard;
     if (needsCoordinator) this.#referToCoordinator(undefined);
     const database = selectedDatabase(context, this.#slot);
     const reply = runKeyspaceCommand(spec, context, this.#slot, args, isRead);
@@ -203,7 +212,8 @@ export class Calls implements Commands {
 
   #executeOnShard(spec: CommandSpec, name: Uint8Array, args: readonly Uint8Array[]): Reply {
     const { shardOf, context } = this.#run;
-    const at = validateCommand(spec, args, shardOf, context.level);
+    const lookup = spec.derivedKeysIn !== undefined && this.#isOnlyShard ? ONE_SHARD : shardOf;
+    const at = validateCommand(spec, args, lookup, context.level);
     if (typeof at !== "number") return isCrossSlotError(at) ? this.#referToCoordinator(at) : at;
     if (context.level < LEVEL_3 && spec.family === "stream" && spec.blocks?.(args, context.level) !== undefined)
       return blockOption(name);

@@ -1,4 +1,4 @@
-import { type GroupId, groupId, inDatabase, LEVEL_NEWEST, type Slot, u32At } from "../../base/index.ts";
+import { type GroupId, inDatabase, LEVEL_NEWEST, type Slot, u32At } from "../../base/index.ts";
 import type { ScheduledWork } from "../../execution/admission/index.ts";
 import {
   type CommandSpec,
@@ -8,6 +8,7 @@ import {
   keysOf,
   type NodeHandlers,
   needsCoordinator,
+  ONE_SHARD,
   type Reply,
   type ShardOf,
   slotOfKey,
@@ -42,9 +43,6 @@ export class Coordinated {
     this.slot = slot;
   }
 }
-
-/** Puts all slots into one shard, as they are for the coordinator. */
-const ONE_SHARD: ShardOf = () => groupId(1);
 
 /** A request that need not be ordered with other requests, such as a gRPC call. */
 export interface RoutedRequest extends Request {

@@ -68,32 +68,34 @@ function add(context: CommandContext, slot: Slot, args: Args): Reply {
   return ONE;
 }
 
-const storedSketches = (context: CommandContext, slot: Slot, keys: Args, rows: readonly (Row | null)[]): Uint8Array[] =>
-  rows.map((row, at) => storedSketch(context, slot, arg(keys, at), row));
-
-/** Returns the registers of the sketches' union, with one byte each. */
-function unionOf(context: CommandContext, sketches: readonly Uint8Array[]): Uint8Array {
+/** Returns the registers of the keys' union, with one byte each. It holds only one of the sketches at a time. */
+function unionOf(context: CommandContext, slot: Slot, keys: Args, rows: readonly (Row | null)[]) {
   const registers = new Uint8Array(REGISTERS);
+  let hasDense = false;
   chargeOrAbort(context, PASS_WORK_BYTES);
-  for (const sketch of sketches) {
-    if (isDense(sketch)) chargeOrAbort(context, PASS_WORK_BYTES);
+  for (const [at, row] of rows.entries()) {
+    const sketch = storedSketch(context, slot, arg(keys, at), row);
+    if (isDense(sketch)) {
+      hasDense = true;
+      chargeOrAbort(context, PASS_WORK_BYTES);
+    }
     mergeInto(registers, validated(context, sketch));
   }
-  return registers;
+  return { registers, hasDense };
 }
 
 function count(context: CommandContext, slot: Slot, keys: Args): Reply {
-  const sketches = storedSketches(context, slot, keys, rowsOf(context, slot, keys));
-  const cached = sketches.length === 1 ? cachedCardinalityOf(arg(sketches, 0)) : undefined;
-  return { type: "integer", value: exact(cached ?? estimate(unionOf(context, sketches))) };
+  const rows = rowsOf(context, slot, keys);
+  const cached =
+    keys.length === 1 ? cachedCardinalityOf(storedSketch(context, slot, arg(keys, 0), rows[0] ?? null)) : undefined;
+  return { type: "integer", value: exact(cached ?? estimate(unionOf(context, slot, keys, rows).registers)) };
 }
 
 function merge(context: CommandContext, slot: Slot, keys: Args): Reply {
   const rows = rowsOf(context, slot, keys);
-  const sketches = storedSketches(context, slot, keys, rows);
-  const union = unionOf(context, sketches);
-  const target = new Sketch(arg(sketches, 0));
-  if (sketches.some(isDense)) target.makeDense();
+  const { registers: union, hasDense } = unionOf(context, slot, keys, rows);
+  const target = new Sketch(storedSketch(context, slot, arg(keys, 0), rows[0] ?? null));
+  if (hasDense) target.makeDense();
   for (let index = 0; index < REGISTERS; index += 1) {
     const value = union[index] as number;
     if (value === 0) continue;

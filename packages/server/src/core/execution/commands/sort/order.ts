@@ -54,8 +54,10 @@ function readElements(source: Collection, offset: number, count: number, isBackw
 function readWeights(source: Collection, elements: ElementBatch, { by }: SortOptions): (Uint8Array | undefined)[] {
   const reader = new PatternReader(source.context, source.slot);
   const weights = Array.from({ length: elements.count }, (_, at) => {
-    holdOrAbort(source.context, VIEW_BYTES);
-    return reader.valueFor(by ?? "element", elements.tailOf(at));
+    const weight = reader.valueFor(by ?? "element", elements.tailOf(at));
+    // A value in pages is charged once, but each read of it makes a copy.
+    holdOrAbort(source.context, VIEW_BYTES + (weight?.length ?? 0));
+    return weight;
   });
   return reader.hasMissed ? missPage() : weights;
 }

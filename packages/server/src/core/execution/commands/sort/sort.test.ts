@@ -1,7 +1,10 @@
 import { expect, test } from "vitest";
 import { groupId, isInAnySlots, latin1Bytes, SLOT_COUNT } from "../../../base/index.ts";
 import { denialOf, readUser } from "../../acl/index.ts";
-import { type CommandSpec, commandByName, type ShardOf, validateCommand } from "../index.ts";
+import { ScriptTexts, ShardScripts } from "../../scripting/index.ts";
+import { testEngine } from "../../scripting/testing/engine.ts";
+import { type CommandSpec, commandByName, NOT_RESIDENT, type ShardOf, validateCommand } from "../index.ts";
+import { Rows } from "../testing/rows.ts";
 
 function parsed(line: string): [CommandSpec, Uint8Array[]] {
   const [name, ...args] = line.split(" ").map(latin1Bytes);
@@ -43,4 +46,28 @@ test.each([
 ])("ACL rules %s and %s", (keys, line, expected) => {
   const denial = denialOf(readUser({ name: "u", rules: `on nopass ${keys} +@all` }), ...parsed(line));
   expect(denial?.reply?.text ?? denial?.object).toBe(expected);
+});
+
+test("a long weight counts toward the memory limit each time that it is read", () => {
+  let memoryLeft = 1_000_000;
+  const rows = Object.assign(new Rows(), {
+    chargeBuffered: (bytes: number) => void (memoryLeft -= bytes),
+    charge: () => memoryLeft >= 0,
+  });
+  rows.run("set", "wx", "w".repeat(100_000));
+  rows.run("rpush", "l", ...Array.from({ length: 50 }, () => "x"));
+  expect(rows.run("sort", "l", "by", "w*")).toBe(NOT_RESIDENT);
+});
+
+test("a script looks at all slots only once, however often it sorts", () => {
+  let lookups = 0;
+  const shardOf: ShardOf = () => {
+    lookups += 1;
+    return groupId(1);
+  };
+  const libraries = { read: () => undefined, lock: () => undefined, replace: () => undefined };
+  const scripts = new ShardScripts({ engine: testEngine, shardOf }, new ScriptTexts(), libraries);
+  Object.assign(new Rows(), { scripts }).run("eval", "for i = 1, 20 do redis.call('sort', 'l', 'by', 'w*') end", "0");
+  expect(lookups).toBeGreaterThan(SLOT_COUNT);
+  expect(lookups).toBeLessThan(2 * SLOT_COUNT);
 });
