@@ -1,7 +1,8 @@
 /** Converts between bytes and text. The escaped form is exact: every string of bytes has one, and returns from it. */
 
 const encoder = new TextEncoder();
-const decoder = new TextDecoder("utf-8", { ignoreBOM: true });
+const KEEP_BYTE_ORDER_MARK = { fatal: false, ignoreBOM: true };
+const decoder = new TextDecoder("utf-8", KEEP_BYTE_ORDER_MARK);
 
 /** In bytes that were decoded as latin1: a valid UTF-8 sequence of several bytes, or any single byte. */
 const CHARACTER =

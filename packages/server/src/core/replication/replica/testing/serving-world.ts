@@ -26,6 +26,7 @@ import {
 } from "../../../execution/state-machine/index.ts";
 import { EntryKind } from "../../../raft/index.ts";
 import { type KeyPage, type Keyspace, NO_ROW, type Pins, type Row, type RowKey } from "../../../storage/store/index.ts";
+import type { PinnedSnapshots } from "../pinned-snapshots.ts";
 import { ReadServer } from "../read-server.ts";
 import { SlotLoad } from "../slot-load.ts";
 import type { NodeServices, Request, Rerouted } from "../types.ts";
@@ -43,6 +44,8 @@ const spec = (name: string): CommandSpec => commandByName(latin1Bytes(name)) as 
 
 /** A leader's state, a clock beside its log time, and what the leader puts in the log. */
 export class ServingWorld {
+  /** These tests read no pinned snapshot. */
+  declare readonly pinnedSnapshots: PinnedSnapshots;
   clockMs = 1_000;
   /** How far the clock goes between two looks at it. */
   clockStepMs = 0;

@@ -18,6 +18,7 @@ import { BOOTSTRAP, type Entry, EntryKind } from "../../../raft/index.ts";
 import type { Keyspace, Pins } from "../../../storage/store/index.ts";
 import { World } from "../../../storage/store/testing/world.ts";
 import { KeyReads } from "../key-reads.ts";
+import type { PinnedSnapshots } from "../pinned-snapshots.ts";
 import type { NodeServices, Request } from "../types.ts";
 
 const GROUP = groupId(1);
@@ -50,6 +51,8 @@ export class ShardLog {
 
 /** One replica's state on a store that can crash, without Raft: its entries come from a `ShardLog`. */
 export class ShardReplica {
+  /** These tests read no pinned snapshot. */
+  declare readonly pinnedSnapshots: PinnedSnapshots;
   world: World;
   stateMachine: ShardStateMachine;
   keyspace: Keyspace;
