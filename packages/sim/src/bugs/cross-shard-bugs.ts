@@ -131,7 +131,7 @@ export const crossShardBugs: readonly Bug[] = [
     foundBySeed: 3n,
   },
   {
-    name: "speculative-run-refuses",
+    name: "speculative-run-escalates",
     what: "a run that has missed rows refers its script to the coordinator, so the replicas' caches decide",
     make: () =>
       patched(RowContext, ({ referToCoordinator }) => ({
@@ -220,7 +220,7 @@ export const crossShardBugs: readonly Bug[] = [
     foundBySeed: 3n,
   },
   {
-    name: "refused-write-overtaken",
+    name: "escalated-write-overtaken",
     what: "writes have no chain, so a pipelined write overtakes one that was referred to the coordinator",
     make: () => chainsDropped,
     ...MIXED,

@@ -86,7 +86,7 @@ export const moveBugs: readonly Bug[] = [
   },
   {
     name: "move-reorders-pipeline",
-    what: "a connection sends to a slot's new owner while the former owner has yet to refuse its earlier writes",
+    what: "a connection sends to a slot's new owner while the former owner has yet to escalate its earlier writes",
     make: () => ({ node: (node) => replaceMethods(node, { ownerChanges: 0 }) }),
     ...MOVES,
     foundBySeed: 3n,

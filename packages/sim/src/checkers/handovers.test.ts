@@ -15,7 +15,7 @@ const acquire = (range: SlotRange): ShardChanges => ({
     chunks: 1,
     slots: [owned(range)],
     nextValueId: 1,
-    firstExclusiveId: 1,
+    firstUnsharedId: 1,
     sessions: [],
   },
 });

@@ -6,7 +6,7 @@ import type { StoredSlots } from "./stored-slots.ts";
 /** The name of an item of the garbage collection queue has 8 bytes. That of a page has 10. */
 const ITEM_NAME_BYTES = 8;
 /** A flag of the head row (docs/formats/values.md). */
-const HAS_EXCLUSIVE_ID = 8;
+const HAS_UNSHARED_ID = 8;
 
 const GARBAGE = "the garbage collection queue";
 
@@ -23,15 +23,15 @@ export class StoredPages {
   readonly #keysById: Map<number, { readonly slot: number; readonly key: string }[]> = new Map();
   /** From the system row `values`. */
   nextId = 1;
-  /** From the system row `exclusive-ids`. Format level 2 may allocate lower ids twice, so they are not checked. */
-  firstExclusiveId: number = Number.POSITIVE_INFINITY;
+  /** From the system row `unshared-ids`. Format level 2 may allocate lower ids twice, so they are not checked. */
+  firstUnsharedId: number = Number.POSITIVE_INFINITY;
 
   addHeadRow(slot: number, key: string, payload: Uint8Array): void {
     const id = idOf(payload);
     if (id === 0) return;
     this.#owners.push({ name: `key ${key}`, slot, id, roots: valuePages(payload) });
-    const hasExclusiveId = ((payload[0] as number) & HAS_EXCLUSIVE_ID) !== 0;
-    if (hasExclusiveId) this.#keysById.set(id, [...(this.#keysById.get(id) ?? []), { slot, key }]);
+    const hasUnsharedId = ((payload[0] as number) & HAS_UNSHARED_ID) !== 0;
+    if (hasUnsharedId) this.#keysById.set(id, [...(this.#keysById.get(id) ?? []), { slot, key }]);
   }
 
   addPageRow(slot: number, name: Uint8Array, payload: Uint8Array): void {
@@ -69,7 +69,7 @@ export class StoredPages {
     }
     const reached = new Map<string, string>();
     for (const { name, slot, id, roots } of this.#owners) {
-      if (id < this.firstExclusiveId || (name !== GARBAGE && slots?.owns(slot) === false)) continue;
+      if (id < this.firstUnsharedId || (name !== GARBAGE && slots?.owns(slot) === false)) continue;
       const unread = [...roots];
       for (let next = unread.pop(); next !== undefined; next = unread.pop()) {
         const page = `${slot} ${id} ${next.page}`;
@@ -83,7 +83,7 @@ export class StoredPages {
     for (const page of this.#pages.keys()) {
       const [slot, id] = page.split(" ").map(Number) as [number, number];
       if (slots?.ownsRow(where, slot, `the page ${page}`) === false) continue;
-      if (id >= this.firstExclusiveId && !reached.has(page)) throw broken(`the page ${page} belongs to no value`);
+      if (id >= this.firstUnsharedId && !reached.has(page)) throw broken(`the page ${page} belongs to no value`);
     }
   }
 }

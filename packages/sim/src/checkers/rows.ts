@@ -360,7 +360,7 @@ function readSystemRow(name: string, value: DataView, keyspace: FoundKeyspace): 
     if (value.getUint8(0) === WITHIN_ENTRY) keyspace.done = value.getUint16(value.byteLength - CRC_BYTES - 2, true);
   } else if (name === "values") keyspace.pages.nextId = number();
   else if (name === "slots") keyspace.slots = new StoredSlots(value);
-  else if (name === "exclusive-ids") keyspace.pages.firstExclusiveId = number();
+  else if (name === "unshared-ids") keyspace.pages.firstUnsharedId = number();
   else if (name.startsWith(EXPIRING)) keyspace.expiring += number();
   else if (name.startsWith(WITH_FIELD_TTLS)) keyspace.withFieldTtls += number();
   else readCounts(name, value, keyspace.counts);

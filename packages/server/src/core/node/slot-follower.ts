@@ -23,7 +23,7 @@ export class SlotFollower {
   readonly #deps: FollowerDependencies;
   readonly #seen: WeakSet<SlotReport> = new WeakSet();
   /** Each of these reads belongs to a command that waits for it, so their number is limited by that of the clients. */
-  #refused: { readonly request: Request; readonly untilMs: number }[] = [];
+  #escalated: { readonly request: Request; readonly untilMs: number }[] = [];
 
   constructor(deps: FollowerDependencies) {
     this.#deps = deps;
@@ -41,13 +41,13 @@ export class SlotFollower {
     }
   }
 
-  /** Sends a read that lists or counts the keys of slots. The coordinator cannot run it, so after a refusal it waits for a tick. */
+  /** Sends a read that lists or counts the keys of slots. The coordinator cannot run it, so after an escalation it waits for a tick. */
   readKeys(request: Request, untilMs: number = this.#deps.env.monotonicMs() + REQUEST_MS_MAX): void {
     const { env, map, requests } = this.#deps;
     const complete = (reply: Reply): void => {
       if (!needsCoordinator(reply)) return request.complete(reply);
       mark("move: read of keys waits for the map");
-      if (env.monotonicMs() < untilMs) this.#refused.push({ request, untilMs });
+      if (env.monotonicMs() < untilMs) this.#escalated.push({ request, untilMs });
       else request.complete(OWNER_UNKNOWN);
     };
     const group = map.shardOf(request.slot);
@@ -56,7 +56,7 @@ export class SlotFollower {
   }
 
   tick(): void {
-    if (this.#refused.length === 0) return;
-    for (const { request, untilMs } of this.#refused.splice(0)) this.readKeys(request, untilMs);
+    if (this.#escalated.length === 0) return;
+    for (const { request, untilMs } of this.#escalated.splice(0)) this.readKeys(request, untilMs);
   }
 }

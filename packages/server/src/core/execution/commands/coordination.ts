@@ -2,7 +2,7 @@ import { type ErrorReply, errorReply } from "./errors.ts";
 import type { Reply } from "./types.ts";
 
 /**
- * A shard's refusal of a command that has had no effect and that only the coordinator can run now: it has met a locked
+ * A shard's escalation of a command that has had no effect and that only the coordinator can run now: it has met a locked
  * key, or it needs another shard. The client's node sends the command to the coordinator. Clients never see this reply.
  * The kind has a space, so that no script can return it as its own error.
  */

@@ -1,8 +1,8 @@
 import { bytesEqual, databaseOf, LEVEL_1, type Slot } from "../../base/index.ts";
 import { newRow, RowKind } from "../../storage/store/index.ts";
 import { copyValue } from "./collections/copy.ts";
-import { moveValue } from "./collections/exclusive-id.ts";
 import { copyRehashed, needsRehash } from "./collections/rehash.ts";
+import { moveValue } from "./collections/unshared-id.ts";
 import { READS_NO_VALUE } from "./costs.ts";
 import { databaseNamed, LEVEL_OF_DATABASES, SAME_OBJECTS } from "./databases.ts";
 import { defineCommands } from "./define.ts";

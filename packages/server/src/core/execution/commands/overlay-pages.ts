@@ -1,5 +1,5 @@
 import { LEVEL_3, type Paging, type Slot } from "../../base/index.ts";
-import { exclusiveIdOf, idOf, type PageEdit, type UnlinkedPage } from "../../storage/btree/index.ts";
+import { idOf, type PageEdit, type UnlinkedPage, unsharedIdOf } from "../../storage/btree/index.ts";
 import { RowKind } from "../../storage/store/index.ts";
 import { slotFor } from "./slots.ts";
 import type { CollectionPages, CommandContext, RowChange } from "./types.ts";
@@ -112,7 +112,7 @@ export class OverlayPages implements CollectionPages {
     const { pages: under } = this.#under;
     for (const { slot, key, row } of changes) {
       if (row === null || row.kind === RowKind.string) continue;
-      const id = this.#isBySlot ? exclusiveIdOf(row.payload) : idOf(row.payload);
+      const id = this.#isBySlot ? unsharedIdOf(row.payload) : idOf(row.payload);
       const changed = this.#changed.has(id) ? this.#find(slotFor(slot, key), id) : undefined;
       if (changed === undefined || changed.isCommitted) continue;
       changed.isCommitted = true;

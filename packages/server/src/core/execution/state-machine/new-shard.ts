@@ -1,7 +1,7 @@
 import { ByteWriter, type Level, type ReplicaId } from "../../base/index.ts";
 import { initialSystemRows } from "./applied.ts";
 import { LevelState } from "./level-state.ts";
-import { EXCLUSIVE_IDS_ROW } from "./shard-pages.ts";
+import { UNSHARED_IDS_ROW } from "./shard-pages.ts";
 
 /** The system rows of a first voter of a shard that is added to a running cluster. `level` is 3 or higher. */
 export function newShardRows(voters: readonly ReplicaId[], level: Level): Map<string, Uint8Array> {
@@ -13,5 +13,5 @@ export function newShardRows(voters: readonly ReplicaId[], level: Level): Map<st
   // The shard was never at level 2, so all of its value ids are exclusive.
   const firstId = new ByteWriter(8);
   firstId.u64(1);
-  return rows.set(EXCLUSIVE_IDS_ROW, firstId.copy());
+  return rows.set(UNSHARED_IDS_ROW, firstId.copy());
 }

@@ -32,7 +32,7 @@ import { RecentPages } from "./recent-pages.ts";
 /** The system row with the id counter, the hash seeds and the bounds of the garbage collection queues. */
 const ROW = "values";
 /** The system row with the first value id that was given out at level 3. */
-export const EXCLUSIVE_IDS_ROW = "exclusive-ids";
+export const UNSHARED_IDS_ROW = "unshared-ids";
 export const PAGE_NAME_BYTES = 10;
 
 /** The number of the queue's first item, and the number that the next item gets. */
@@ -43,7 +43,7 @@ interface GcQueue {
 
 interface ValueCounters {
   readonly nextValueId: number;
-  readonly firstExclusiveId: number;
+  readonly firstUnsharedId: number;
 }
 
 const NO_SLOT = toSlot(0);
@@ -112,14 +112,14 @@ export class ShardPages implements CollectionPages {
   #draws = 0;
   #isDirty = false;
   /** Level 2 may have given a lower id to two values, and one may have overwritten or deleted the other's pages. */
-  #firstExclusiveId: number = Number.POSITIVE_INFINITY;
-  #isFirstExclusiveIdDirty = false;
+  #firstUnsharedId: number = Number.POSITIVE_INFINITY;
+  #isFirstUnsharedIdDirty = false;
 
   constructor(keyspace: CommandKeyspace, budget: PageBudget) {
     this.#keyspace = keyspace;
     this.#budget = budget;
-    const exclusive = keyspace.system(EXCLUSIVE_IDS_ROW);
-    if (exclusive !== undefined) this.#firstExclusiveId = new ByteReader(exclusive).u64();
+    const first = keyspace.system(UNSHARED_IDS_ROW);
+    if (first !== undefined) this.#firstUnsharedId = new ByteReader(first).u64();
     const row = keyspace.system(ROW);
     if (row === undefined) return;
     const input = new ByteReader(row);
@@ -147,13 +147,13 @@ export class ShardPages implements CollectionPages {
 
   /** What a shard that gets slots from this one must pass to `adoptCounters`. */
   get counters(): ValueCounters {
-    return { nextValueId: this.#nextValueId, firstExclusiveId: Math.min(this.#firstExclusiveId, this.#nextValueId) };
+    return { nextValueId: this.#nextValueId, firstUnsharedId: Math.min(this.#firstUnsharedId, this.#nextValueId) };
   }
 
-  adoptCounters({ nextValueId, firstExclusiveId }: ValueCounters): void {
+  adoptCounters({ nextValueId, firstUnsharedId }: ValueCounters): void {
     this.consumeId(nextValueId - 1);
-    this.#firstExclusiveId = Math.max(this.#firstExclusiveId, firstExclusiveId);
-    this.#isFirstExclusiveIdDirty = Number.isFinite(this.#firstExclusiveId);
+    this.#firstUnsharedId = Math.max(this.#firstUnsharedId, firstUnsharedId);
+    this.#isFirstUnsharedIdDirty = Number.isFinite(this.#firstUnsharedId);
   }
 
   /** Call this only while the shard has no collection, because the seeds decide the order of their elements. */
@@ -164,9 +164,9 @@ export class ShardPages implements CollectionPages {
   }
 
   /** The shard has reached level 3. */
-  beginExclusiveIds(): void {
-    this.#firstExclusiveId = this.#nextValueId;
-    this.#isFirstExclusiveIdDirty = true;
+  beginUnsharedIds(): void {
+    this.#firstUnsharedId = this.#nextValueId;
+    this.#isFirstUnsharedIdDirty = true;
   }
 
   /** Records that a page or a head row with this id is stored, so that `allocateValueId` never returns the id again. */
@@ -270,7 +270,7 @@ export class ShardPages implements CollectionPages {
    * A page that is lost in any other way is lost on this replica alone, which must not go on with a different result.
    */
   #assertMayBeLost(valueId: number): void {
-    assert(valueId < this.#firstExclusiveId, "every referenced page exists");
+    assert(valueId < this.#firstUnsharedId, "every referenced page exists");
   }
 
   #read(slot: Slot, name: Uint8Array): Uint8Array | null | undefined {
@@ -397,11 +397,11 @@ export class ShardPages implements CollectionPages {
   }
 
   writeChanges(put: (name: string, bytes: Uint8Array) => void): void {
-    if (this.#isFirstExclusiveIdDirty) {
-      this.#isFirstExclusiveIdDirty = false;
+    if (this.#isFirstUnsharedIdDirty) {
+      this.#isFirstUnsharedIdDirty = false;
       const id = new ByteWriter(8);
-      id.u64(this.#firstExclusiveId);
-      put(EXCLUSIVE_IDS_ROW, id.copy());
+      id.u64(this.#firstUnsharedId);
+      put(UNSHARED_IDS_ROW, id.copy());
     }
     if (!this.#isDirty) return;
     this.#isDirty = false;

@@ -1,12 +1,12 @@
 import { LEVEL_3, type Level, type Slot } from "../../base/index.ts";
-import { exclusiveIdOf, hasLegacyId, idOf } from "../../storage/btree/index.ts";
+import { hasLegacyId, idOf, unsharedIdOf } from "../../storage/btree/index.ts";
 import { RowKind } from "../../storage/store/index.ts";
 import { type RowChange, slotFor } from "../commands/index.ts";
 import type { ShardPages } from "./shard-pages.ts";
 
 /** Returns the value id in a head row, or 0 if there is none. From level 3 on, a legacy id counts as none. */
 const trustedIdOf = (level: Level, payload: Uint8Array): number =>
-  level < LEVEL_3 ? idOf(payload) : exclusiveIdOf(payload);
+  level < LEVEL_3 ? idOf(payload) : unsharedIdOf(payload);
 
 /** Returns a name that identifies a value. At level 2 only the id counts, even for values in different slots. */
 const nameOf = (level: Level, slot: Slot, id: number): string => `${level < LEVEL_3 ? 0 : slot} ${id}`;

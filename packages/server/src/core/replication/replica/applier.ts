@@ -3,7 +3,7 @@ import type { StateMachine } from "../../execution/state-machine/index.ts";
 import { type ConfState, type Entry, EntryKind } from "../../raft/index.ts";
 import type { Keyspace } from "../../storage/store/index.ts";
 import { ApplyQueue } from "./apply-queue.ts";
-import type { Batch } from "./batches.ts";
+import type { EntryBatch } from "./batches.ts";
 import type { Proposals } from "./proposals.ts";
 import type { NodeServices, ReplicaView } from "./types.ts";
 
@@ -20,7 +20,7 @@ export class Applier {
   readonly #queue: ApplyQueue;
   /** The index of the entry that is being applied or was applied last, and its batch if this replica proposed it. */
   #currentIndex: Index = toIndex(0);
-  #batch: Batch | undefined;
+  #batch: EntryBatch | undefined;
   /**
    * A configuration change that the Raft core is about to apply. No later entry is applied until the core has reported
    * the new configuration.
@@ -184,7 +184,7 @@ export class Applier {
     if (steps !== undefined) for (const step of steps) this.#replica.pinnedSnapshots.follow(step, this.#stateMachine);
   }
 
-  #batchAt(entry: Entry): Batch | undefined {
+  #batchAt(entry: Entry): EntryBatch | undefined {
     const { own, lost } = this.#proposals.matchCommitted(entry);
     if (lost.length > 0) mark("replica: lost batch requeued");
     if (lost.length > 0) this.#node.reroute(this.#replica.group, lost);

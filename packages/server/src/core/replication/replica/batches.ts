@@ -21,7 +21,7 @@ export function rejectUnproposed(request: Request, reply: Reply): void {
 }
 
 /** The writes of one entry, before and after it is proposed. */
-export class Batch implements ReplySink {
+export class EntryBatch implements ReplySink {
   readonly data: Uint8Array;
   readonly requests: readonly Request[];
   /** The size of the entry, plus the bytes that applying it may add to rows beyond that. */
@@ -135,7 +135,7 @@ export class BatchBuilder {
   #cost = 0;
   /** The arrival time of the open batch's first request. */
   #arrivedMs = 0;
-  #sealed: Batch[] = [];
+  #sealed: EntryBatch[] = [];
   #sealedBytes = 0;
   #sealedCommands = 0;
   #cumulativeBytes = 0;
@@ -157,7 +157,7 @@ export class BatchBuilder {
     return this.#sealedBytes + this.#encoder.bytes + this.#growth;
   }
 
-  /** The sum of `Batch.bytes` over all writes so far, including those that were never applied. */
+  /** The sum of `EntryBatch.bytes` over all writes so far, including those that were never applied. */
   get cumulativeBytes(): number {
     return this.#cumulativeBytes + this.#encoder.bytes + this.#growth;
   }
@@ -177,7 +177,7 @@ export class BatchBuilder {
   }
 
   /** Removes and returns all batches, in order. */
-  take(logTimeMs: number): Batch[] {
+  take(logTimeMs: number): EntryBatch[] {
     if (this.#requests.length > 0) this.#seal(logTimeMs);
     const batches = this.#sealed;
     this.#sealed = [];
@@ -187,9 +187,9 @@ export class BatchBuilder {
   }
 
   /** Removes and returns the oldest batch. The builder must not be empty. */
-  takeFirst(logTimeMs: number): Batch {
+  takeFirst(logTimeMs: number): EntryBatch {
     if (this.#sealed.length === 0) this.#seal(logTimeMs);
-    const batch = this.#sealed.shift() as Batch;
+    const batch = this.#sealed.shift() as EntryBatch;
     this.#sealedBytes -= batch.bytes;
     this.#sealedCommands -= batch.requests.length;
     return batch;
@@ -199,8 +199,8 @@ export class BatchBuilder {
    * Removes and returns the batches that have a request from before `arrivedBeforeMs`, including their younger
    * requests.
    */
-  takeOlder(arrivedBeforeMs: number): Batch[] {
-    const older: Batch[] = [];
+  takeOlder(arrivedBeforeMs: number): EntryBatch[] {
+    const older: EntryBatch[] = [];
     while (!this.empty && (this.#sealed[0]?.arrivedMs ?? this.#arrivedMs) < arrivedBeforeMs)
       older.push(this.takeFirst(0));
     return older;
@@ -208,7 +208,7 @@ export class BatchBuilder {
 
   #seal(logTimeMs: number): void {
     const data = this.#encoder.finish(logTimeMs);
-    const batch = new Batch(data, this.#requests, {
+    const batch = new EntryBatch(data, this.#requests, {
       growth: this.#growth,
       cost: this.#cost,
       cumulativeBytesBefore: this.#cumulativeBytes,

@@ -14,7 +14,7 @@ import {
   Opcode,
   originAt,
 } from "../../execution/state-machine/index.ts";
-import { Batch, rejectUnproposed } from "./batches.ts";
+import { EntryBatch, rejectUnproposed } from "./batches.ts";
 import type { Rerouted } from "./types.ts";
 
 /** The maximum number of parts that are proposed but not applied. An ordinary write waits behind at most these. */
@@ -42,7 +42,7 @@ export class LargeWrites {
   #attempt: { readonly term: Term; readonly splitter: CommandSplitter } | undefined;
   #attempts = 0;
   /** A part that the Raft core had no room for. */
-  #dropped: Batch | undefined;
+  #dropped: EntryBatch | undefined;
   /** The batches that are in the log and not applied yet. */
   inFlight = 0;
 
@@ -67,7 +67,7 @@ export class LargeWrites {
   }
 
   /** Returns the next batch to propose. `isNextDue` must be true. */
-  next(term: Term, logTimeMs: number, nowMs: number): Batch {
+  next(term: Term, logTimeMs: number, nowMs: number): EntryBatch {
     const write = this.#waiting[0] as LargeWrite;
     const { request, args } = write;
     // Another leader may have replaced the parts of an earlier term.
@@ -84,16 +84,16 @@ export class LargeWrites {
     const totals = { growth: 0, cost: 0, cumulativeBytesBefore: 0, arrivedMs: nowMs };
     if (!splitter.isDone) {
       encoder.add(Opcode.stagePart, request.slot, undefined, splitter.next(this.#limits.partBytes));
-      return new Batch(encoder.finish(logTimeMs), [], totals, write);
+      return new EntryBatch(encoder.finish(logTimeMs), [], totals, write);
     }
     this.#removeFirst(1);
     encoder.add(Opcode.runStaged, request.slot, originAt(LEVEL_3, request.origin), [splitter.id], request.chain);
     const arrivedMs = nowMs + this.#limits.extraMs;
-    return new Batch(encoder.finish(logTimeMs), [request], { ...totals, cost: ENTRY_COST_MAX, arrivedMs }, write);
+    return new EntryBatch(encoder.finish(logTimeMs), [request], { ...totals, cost: ENTRY_COST_MAX, arrivedMs }, write);
   }
 
   /** The Raft core was full and has dropped this batch. If it is a part of the first write, `next` returns it again. */
-  retry(batch: Batch): void {
+  retry(batch: EntryBatch): void {
     if (batch.largeWrite === undefined || batch.largeWrite !== this.#waiting[0]) return;
     mark("replica: part proposed again");
     this.#dropped = batch;

@@ -12,7 +12,7 @@ import {
 } from "../../base/index.ts";
 import { type ErrorReply, estimatedCostOf, INDETERMINATE } from "../../execution/commands/index.ts";
 import type { Entry } from "../../raft/index.ts";
-import { type Batch, BatchBuilder, type Clocks, logTimeOf } from "./batches.ts";
+import { BatchBuilder, type Clocks, type EntryBatch, logTimeOf } from "./batches.ts";
 import { LargeWrites } from "./large-writes.ts";
 import { type LengthNow, LengthsInFlight } from "./lengths-in-flight.ts";
 import type { Request, Rerouted } from "./types.ts";
@@ -36,13 +36,13 @@ export class Proposals {
    * The batch that the Raft core has neither accepted nor dropped yet, with its proposal id. There is only one at a
    * time. With two, a full core might drop the first and accept the second, which would reorder the writes.
    */
-  #proposing: { readonly proposalId: number; readonly batch: Batch } | undefined;
+  #proposing: { readonly proposalId: number; readonly batch: EntryBatch } | undefined;
   /** The batches that are in the log and not applied yet, in index order. */
-  #outstanding: Batch[] = [];
+  #outstanding: EntryBatch[] = [];
   /** The estimated cost of the outstanding batches. */
   #cost = 0;
   /** The batch that is being applied. Some of its commands may have their replies. */
-  #applying: Batch | undefined;
+  #applying: EntryBatch | undefined;
   readonly #lengths: LengthsInFlight;
   readonly #costMax: number;
 
@@ -149,7 +149,7 @@ export class Proposals {
     return batch.withdraw().concat(this.#takeBatched());
   }
 
-  #takeProposing(proposalId: number): Batch {
+  #takeProposing(proposalId: number): EntryBatch {
     const proposing = this.#proposing;
     assert(proposing?.proposalId === proposalId, "the Raft core reports on the latest proposal");
     this.#proposing = undefined;
@@ -176,9 +176,9 @@ export class Proposals {
    * it, because terms never decrease along the log. Waiting for the batch's own index could take for ever: a new leader
    * proposes nothing until its batches of older terms are resolved.
    */
-  matchCommitted(entry: Entry): { readonly own: Batch | undefined; readonly lost: readonly Rerouted[] } {
+  matchCommitted(entry: Entry): { readonly own: EntryBatch | undefined; readonly lost: readonly Rerouted[] } {
     const lost: Rerouted[] = [];
-    let own: Batch | undefined;
+    let own: EntryBatch | undefined;
     for (let batch = this.#outstanding[0]; batch !== undefined; batch = this.#outstanding[0]) {
       assert(batch.index >= entry.index, "a batch is outstanding until its index is applied");
       if (batch.index > entry.index && batch.term >= entry.term) break;
@@ -207,7 +207,7 @@ export class Proposals {
   }
 
   /** Large writes bypass the builder, so its count of bytes does not include them. */
-  #settle(batch: Batch): void {
+  #settle(batch: EntryBatch): void {
     if (batch.largeWrite === undefined) this.#lengths.settled(batch.cumulativeBytes);
   }
 

@@ -127,7 +127,7 @@ export class CommandIntake {
    * while the sender still has to pass a request to the coordinator because a shard refused it (see `RequestSender`).
    */
   get mayStart(): boolean {
-    if (this.#deferred !== undefined || this.#isSelecting() || this.#sender.hasRefused) return false;
+    if (this.#deferred !== undefined || this.#isSelecting() || this.#sender.hasEscalated) return false;
     if (this.#large.isRunning) return false;
     const { isBackedUp, readsToRepeat, length } = this.#replies;
     if (isBackedUp || readsToRepeat > 0 || length >= CONNECTION_INFLIGHT_MAX) return false;

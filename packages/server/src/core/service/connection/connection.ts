@@ -164,7 +164,7 @@ export class Connection extends Client implements ScheduledWork {
 
   override onIterationEnd(): void {
     this.#scheduled = false;
-    this.#sender.resendRefused();
+    this.#sender.resendEscalated();
     this.#run();
   }
 
@@ -176,7 +176,7 @@ export class Connection extends Client implements ScheduledWork {
     if (request.traced)
       this.#shared.monitors.showScriptCalls(this, request.reply as Reply, this.#shared.serverInfo.wallMs());
     this.#sender.onCompleted(request);
-    if (this.#sender.hasRefused) this.#scheduleIteration();
+    if (this.#sender.hasEscalated) this.#scheduleIteration();
     if (this.closed) return;
     if (!this.replies.complete(request)) {
       // The reply waits for an earlier one, but the held command may have been waiting only for this request.
@@ -190,8 +190,8 @@ export class Connection extends Client implements ScheduledWork {
     this.#schedule();
   }
 
-  override onRefused(request: InFlightRequest): void {
-    this.#sender.onRefused(request);
+  override onEscalated(request: InFlightRequest): void {
+    this.#sender.onEscalated(request);
     this.#scheduleIteration();
   }
 

@@ -10,7 +10,7 @@
  * Invariants
  * - A connection's commands to one shard take effect in the order in which they were sent. A read starts only when the
  *   connection has no write in flight to that shard, and vice versa. If a read is retried, the reads after it are
- *   repeated. Requests that a shard refuses go to the coordinator in the same order, and no client sees a refusal.
+ *   repeated. Requests that a shard escalates go to the coordinator in the same order, and no client sees an escalation.
  * - Everything that a client can make the node hold is bounded: arguments, commands, partial input of all connections,
  *   commands in flight, and unread replies. At a limit the client gets an error, is paused, or is disconnected.
  * - A client that writes a whole pipeline before it reads never deadlocks: its input is buffered, or it is disconnected

@@ -7,17 +7,17 @@ import { type Dispatcher, NO_SCRIPT } from "../dispatch/index.ts";
 import { recordCoordinatedWrite } from "../keyspace/index.ts";
 import type { Tracker } from "../tracking/index.ts";
 import { requestRefusalOf } from "./refusals/index.ts";
-import { COORDINATOR, type InFlightRequest, RefusedRequests, type ShardOrder } from "./requests/index.ts";
+import { COORDINATOR, EscalatedRequests, type InFlightRequest, type ShardOrder } from "./requests/index.ts";
 import type { Client, SharedState } from "./state/index.ts";
 
 /**
  * Sends one client's requests when their order and admission control allow it. A request goes to the shard that owns
  * its keys, or to the coordinator, which runs the requests whose keys are in several shards.
  *
- * A shard *refuses* a request, without running it, if one of its keys is locked or belongs to another shard. The client
- * does not see this: the request is sent again, to the coordinator. Later pipelined writes must not overtake a refused
+ * A shard *escalates* a request, without running it, if one of its keys is locked or belongs to another shard. The client
+ * does not see this: the request is sent again, to the coordinator. Later pipelined writes must not overtake an escalated
  * write, so the connection gives its writes a common id. The writes with the same id are called a *chain*. Once a shard
- * has refused one write of a chain, it refuses the rest too (see `ChainFeature`).
+ * has escalated one write of a chain, it escalates the rest too (see `ChainFeature`).
  *
  * This class also repeats reads whose replies were dropped.
  */
@@ -27,8 +27,8 @@ export class RequestSender {
   readonly #node: NodeApi;
   readonly #dispatcher: Dispatcher;
   readonly #order: ShardOrder;
-  readonly #refused: RefusedRequests;
-  /** The chain id of the next write. After a shard has refused a write, the next write starts a new chain. */
+  readonly #escalated: EscalatedRequests;
+  /** The chain id of the next write. After a shard has escalated a write, the next write starts a new chain. */
   #chain: number = NO_CHAIN;
   /** The value of `NodeApi.ownerChanges` when the last request started. That counter grows when slots move. */
   #ownerChanges: number;
@@ -40,12 +40,12 @@ export class RequestSender {
     this.#ownerChanges = shared.node.ownerChanges;
     this.#dispatcher = shared.dispatcher;
     this.#order = client.order;
-    this.#refused = new RefusedRequests(client.replies, client.order);
+    this.#escalated = new EscalatedRequests(client.replies, client.order);
   }
 
-  /** Whether any refused requests are waiting to be sent to the coordinator. No command may start meanwhile. */
-  get hasRefused(): boolean {
-    return this.#refused.count > 0;
+  /** Whether any escalated requests are waiting to be sent to the coordinator. No command may start meanwhile. */
+  get hasEscalated(): boolean {
+    return this.#escalated.count > 0;
   }
 
   /**
@@ -58,7 +58,7 @@ export class RequestSender {
     const isOrdered = client.orderedPipelines ?? clusterSettingsOf(this.#node.map).orderedPipelines;
     if (this.#shared.pause.holds(request.write) || !this.#order.mayStart(request, isOrdered)) return false;
     if (request.write && !this.#dispatcher.admitWrite(request, client)) return false;
-    // A script may use keys of other shards, and is then refused and run later by the coordinator. So that no later
+    // A script may use keys of other shards, and is then escalated and run later by the coordinator. So that no later
     // command overtakes it, such a script is exclusive: requests to other shards wait until it has completed. This is
     // not needed if the client numbers its writes in its own session (`origin`), because it then keeps their order.
     if (request.script !== NO_SCRIPT && request.origin === undefined) {
@@ -67,7 +67,7 @@ export class RequestSender {
     // If slots have just moved, the keys of this request may now be in several shards, so it is exclusive too.
     request.isExclusive ||= ownerChanges !== this.#ownerChanges;
     this.#ownerChanges = ownerChanges;
-    // Any write in a chain may be refused and end up at the coordinator. The coordinator cannot run internal commands,
+    // Any write in a chain may be escalated and end up at the coordinator. The coordinator cannot run internal commands,
     // such as opening a session, so these stay out of the chain. They are the ones without `spec.run`.
     if (request.write && request.group !== COORDINATOR && request.spec.run !== undefined) {
       if (this.#chain === NO_CHAIN) this.#chain = this.#dispatcher.nextChain();
@@ -87,7 +87,7 @@ export class RequestSender {
 
   /**
    * Looks up the request's shard again after slots have moved. Returns false while other requests are in flight,
-   * because a slot's former shard may still refuse one of them, and this request must not overtake that one.
+   * because a slot's former shard may still escalate one of them, and this request must not overtake that one.
    */
   #followMove(request: InFlightRequest): boolean {
     if (!this.#order.isIdle) return false;
@@ -123,30 +123,30 @@ export class RequestSender {
     });
   }
 
-  /** Sends the refused requests to the coordinator, once no other request of the client is running. */
-  resendRefused(): void {
-    if (!this.hasRefused) return;
-    const { count } = this.#refused;
-    this.#refused.resend((request) => this.#sendAgain(request));
-    if (this.#refused.count < count) this.#node.requestIteration();
+  /** Sends the escalated requests to the coordinator, once no other request of the client is running. */
+  resendEscalated(): void {
+    if (!this.hasEscalated) return;
+    const { count } = this.#escalated;
+    this.#escalated.resend((request) => this.#sendAgain(request));
+    if (this.#escalated.count < count) this.#node.requestIteration();
   }
 
   /**
    * Sends a request again. A read will return the data as it is now, possibly much later than it was first checked, so
-   * it must pass the current ACL rules. Here `refusal` is the ACL error for the client, not a refusal by a shard.
+   * it must pass the current ACL rules.
    */
   #sendAgain(request: InFlightRequest): void {
-    const refusal = request.write ? undefined : requestRefusalOf(request, this.#client, this.#shared);
-    if (refusal === undefined) return this.#send(request);
-    request.complete(refusal);
+    const error = request.write ? undefined : requestRefusalOf(request, this.#client, this.#shared);
+    if (error === undefined) return this.#send(request);
+    request.complete(error);
     this.#node.requestIteration();
   }
 
-  /** A shard has refused the request. It now waits until `resendRefused` sends it to the coordinator. */
-  onRefused(request: InFlightRequest): void {
+  /** A shard has escalated the request. It now waits until `resendEscalated` sends it to the coordinator. */
+  onEscalated(request: InFlightRequest): void {
     if (request.write) this.#chain = NO_CHAIN;
-    if (request.script !== NO_SCRIPT) this.#dispatcher.scripts.refused(request.script);
-    this.#refused.add(request);
+    if (request.script !== NO_SCRIPT) this.#dispatcher.scripts.escalated(request.script);
+    this.#escalated.add(request);
   }
 
   onCompleted(request: InFlightRequest): void {
@@ -156,8 +156,8 @@ export class RequestSender {
     this.#dispatcher.release(request);
   }
 
-  /** Call this when the client has disconnected, before the reply queue is cleared. Its refused writes still run. */
+  /** Call this when the client has disconnected, before the reply queue is cleared. Its escalated writes still run. */
   close(): void {
-    this.#refused.close();
+    this.#escalated.close();
   }
 }

@@ -192,7 +192,7 @@ export class Dispatcher {
     if (isCoordinated || this.scripts.skipsShard(script)) return node.coordinate(request);
     if (script === NO_SCRIPT) return executeOrCoordinate(node, request);
     executeOrCoordinate(node, request, (reply) => {
-      if (needsCoordinator(reply)) this.scripts.refused(script);
+      if (needsCoordinator(reply)) this.scripts.escalated(script);
       else this.scripts.ranOnShard(script, reply);
     });
   }

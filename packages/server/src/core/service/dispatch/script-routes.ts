@@ -29,7 +29,7 @@ export const combinedScriptId = (earlier: number, next: number): number =>
   earlier === NO_SCRIPT ? next : (Math.imul(earlier, 0x0100_0193) ^ next) >>> 2 || 1;
 
 interface Route {
-  /** How many runs skip the shard after the next refusal. */
+  /** How many runs skip the shard after the next escalation. */
   backoff: number;
   /** How many more runs skip the shard now. */
   directRuns: number;
@@ -40,8 +40,8 @@ interface Route {
 /**
  * Predicts from its last runs whether a script will stay in the shard of its declared keys.
  *
- * Each refusal costs a commit, so refused scripts back off exponentially: the more often in a row a script is refused,
- * the more of its runs go straight to the coordinator. One run that a shard accepts ends that. A single refusal skips
+ * Each escalation costs a commit, so escalated scripts back off exponentially: the more often in a row a script is escalated,
+ * the more of its runs go straight to the coordinator. One run that a shard accepts ends that. A single escalation skips
  * nothing, because it may be due to a lock or a rare branch.
  */
 export class ScriptRoutes {
@@ -62,10 +62,10 @@ export class ScriptRoutes {
   }
 
   /**
-   * Records a refusal of any cause. A run that a lock has stopped might have left its shard later, so the script no
+   * Records an escalation of any cause. A run that a lock has stopped might have left its shard later, so the script no
    * longer counts as local after that either.
    */
-  refused(script: number): void {
+  escalated(script: number): void {
     const route = this.#routeOf(script);
     route.localRuns = 0;
     if (route.directRuns > 0) return;

@@ -4,11 +4,11 @@ import type { NodeApi, Request } from "../../node/index.ts";
 const OBSERVING: ReadonlySet<unknown> = new Set(Object.values(observing));
 
 /**
- * Runs a request on its shard, or on the coordinator if the shard refuses it. Other requests can overtake it on the
- * way, so this is for callers that keep no order among their requests. A connection uses `RefusedRequests` instead.
+ * Runs a request on its shard, or on the coordinator if the shard escalates it. Other requests can overtake it on the
+ * way, so this is for callers that keep no order among their requests. A connection uses `EscalatedRequests` instead.
  *
  * The coordinator cannot run a log operation such as FLUSH, or a read that reports positions in a shard's log. Their
- * callers get the refusal.
+ * callers get the escalation.
  */
 export function executeOrCoordinate(
   node: Pick<NodeApi, "execute" | "coordinate">,

@@ -40,11 +40,11 @@ export {
   withNextPage,
 } from "./tree-value.ts";
 export {
-  exclusiveIdOf,
   FIRST_COORDINATOR_VALUE_ID,
-  FIRST_EXCLUSIVE_PAGE,
+  FIRST_UNSHARED_PAGE,
   hasLegacyId,
   isRootOf,
-  markIdExclusive,
+  markIdUnshared,
+  unsharedIdOf,
 } from "./value-id.ts";
 export { missPage, NO_STORE, PageMissing, type PageStore, pagesBelow, type UnlinkedPage } from "./value-pages.ts";

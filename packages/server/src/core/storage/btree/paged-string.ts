@@ -2,7 +2,7 @@ import { ByteWriter, EMPTY_BYTES, u32At } from "../../base/index.ts";
 import { allocatePage, copyOf } from "./page-allocator.ts";
 import { PageEdit } from "./page-edit.ts";
 import { byteWithBit, emptyPageMap, hasBit, mappedPages, offsetOfBit } from "./page-map.ts";
-import { HAS_EXCLUSIVE_ID, HAS_PAGES, ID_BYTES, idOf, type Saved } from "./tree-value.ts";
+import { HAS_PAGES, HAS_UNSHARED_ID, ID_BYTES, idOf, type Saved } from "./tree-value.ts";
 
 /*
  * A large string is stored like a sparse file with two levels of indirect blocks (docs/formats/values.md). The number
@@ -152,7 +152,7 @@ export class PagedString {
     }
     const id = this.#id === 0 ? this.#store.allocateValueId() : this.#id;
     out.reset();
-    out.u8(HAS_PAGES | HAS_EXCLUSIVE_ID);
+    out.u8(HAS_PAGES | HAS_UNSHARED_ID);
     out.u64(id);
     // A string allocates no page numbers, and has one root.
     out.u32(0);

@@ -21,7 +21,7 @@ export const HAS_EXPIRIES = 4;
  * No other collection in the slot has pages under this id. `TreeValue.save` does not write this flag: see
  * `value-id.ts`.
  */
-export const HAS_EXCLUSIVE_ID = 8;
+export const HAS_UNSHARED_ID = 8;
 /**
  * The collection has stored the marker page CLAIM_PAGE (see `value-id.ts`). `TreeValue.save` does not write this flag
  * either.

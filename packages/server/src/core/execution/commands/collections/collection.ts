@@ -1,6 +1,6 @@
 import { ELEMENT_BYTES_MAX, LEVEL_3, type Level, type Slot, VALUE_BYTES_MAX } from "../../../base/index.ts";
 import {
-  FIRST_EXCLUSIVE_PAGE,
+  FIRST_UNSHARED_PAGE,
   hashMember,
   hasLegacyId,
   missPage,
@@ -18,7 +18,7 @@ import { replyTooLarge, tooManyElements } from "../reply-errors.ts";
 import { slotFor } from "../slots.ts";
 import { WRONG_TYPE } from "../string-row.ts";
 import { type CommandContext, type CommandSpec, NOT_RESIDENT, type Reply } from "../types.ts";
-import { checkRoots, withExclusiveId } from "./exclusive-id.ts";
+import { checkRoots, withUnsharedId } from "./unshared-id.ts";
 
 export type HandlerResult = Reply | typeof NOT_RESIDENT;
 type Run = NonNullable<CommandSpec["run"]>;
@@ -106,7 +106,7 @@ export class Collection {
     this.tree = this.stored.tree(0);
     if (row !== null && context.level >= LEVEL_3 && hasLegacyId(row.payload)) {
       checkRoots(this, row.payload, type.shapes);
-      this.stored.pages.next = Math.max(this.stored.pages.next, FIRST_EXCLUSIVE_PAGE);
+      this.stored.pages.next = Math.max(this.stored.pages.next, FIRST_UNSHARED_PAGE);
     }
   }
 
@@ -208,7 +208,7 @@ function checkedForLevel(
 ): Saved | undefined {
   if (saved === undefined || value.context.level < LEVEL_3) return saved;
   if (value.stored.pages.next > PAGE_NUMBER_MAX) throw new ReplyError(NO_PAGE_NUMBERS);
-  return withExclusiveId(value, saved, earlier);
+  return withUnsharedId(value, saved, earlier);
 }
 
 /** Serializes the changes. Returns undefined if the collection is empty and its key must be deleted. */

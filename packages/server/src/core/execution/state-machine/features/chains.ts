@@ -13,12 +13,12 @@ const BROKEN_CHAINS_MAX = 16_384;
 const ROW = "chains";
 
 /**
- * Keeps the order of a connection's pipelined writes, which share a chain id. A write that the shard refuses runs later
- * on the coordinator, so the shard must not run the writes after it. The refusal therefore breaks the chain, and the
- * rest of it is refused as well. The connection then continues with a new chain.
+ * Keeps the order of a connection's pipelined writes, which share a chain id. A write that the shard escalates runs later
+ * on the coordinator, so the shard must not run the writes after it. The escalation therefore breaks the chain, and the
+ * rest of it is escalated as well. The connection then continues with a new chain.
  *
  * The guard must come after that of the sessions, so that a retry gets its stored reply, and before any guard that
- * refuses commands.
+ * escalates commands.
  */
 export class ChainFeature implements ShardFeature, CommandGuard {
   readonly operations: ShardFeature["operations"] = {};
@@ -38,7 +38,7 @@ export class ChainFeature implements ShardFeature, CommandGuard {
 
   before({ chain }: CommandView): Reply | undefined {
     if (this.#ring.length === 0 || chain === NO_CHAIN || !this.#broken.has(chain)) return undefined;
-    mark("chain: later write refused");
+    mark("chain: later write escalated");
     return NEEDS_COORDINATOR;
   }
 

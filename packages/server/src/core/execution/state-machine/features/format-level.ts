@@ -20,7 +20,7 @@ export const formatLevelFeature = (
   endEntry() {
     const before = level.current;
     level.endOfEntry();
-    if (before < LEVEL_3 && level.current >= LEVEL_3) context.pages.beginExclusiveIds();
+    if (before < LEVEL_3 && level.current >= LEVEL_3) context.pages.beginUnsharedIds();
   },
   save: ({ put }) => level.writeChanges(put),
 });

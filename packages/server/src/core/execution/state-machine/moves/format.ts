@@ -120,7 +120,7 @@ export interface Acquisition {
   readonly slots: readonly OwnedRange[];
   /** The source's counters of value ids. */
   readonly nextValueId: number;
-  readonly firstExclusiveId: number;
+  readonly firstUnsharedId: number;
   /** The source's client sessions, each as its system row. */
   readonly sessions: readonly Uint8Array[];
 }
@@ -143,7 +143,7 @@ export function writeAcquisition(out: ByteWriter, acquisition: Acquisition): voi
   out.u64(acquisition.chunks);
   writeList(out, acquisition.slots, writeOwnedRange);
   out.u64(acquisition.nextValueId);
-  out.u64(acquisition.firstExclusiveId);
+  out.u64(acquisition.firstUnsharedId);
   writeList(out, acquisition.sessions, (_, session) => out.block(session));
 }
 
@@ -152,6 +152,6 @@ export const readAcquisition = (input: ByteReader): Acquisition => ({
   chunks: input.u64(),
   slots: readList(input, readOwnedRange),
   nextValueId: input.u64(),
-  firstExclusiveId: input.u64(),
+  firstUnsharedId: input.u64(),
   sessions: readList(input, () => input.block()),
 });

@@ -36,8 +36,8 @@ export interface RequestOwner extends Sender {
   /** Any replica may serve the client's reads. */
   readonly stale: boolean;
   onCompleted(request: InFlightRequest): void;
-  /** The shard has refused the request without effect, so it has to be sent to the coordinator. */
-  onRefused(request: InFlightRequest): void;
+  /** The shard has escalated the request without effect, so it has to be sent to the coordinator. */
+  onEscalated(request: InFlightRequest): void;
   /** The node is retrying this read. */
   onRetried(request: InFlightRequest): void;
   /** No buffer had room for this read's reply, which is `bytes` long. */
@@ -54,14 +54,14 @@ export class InFlightRequest extends ReplyEntry implements CostedRequest, TimedR
   /** The shard of `slot`, or COORDINATOR. */
   group: GroupId;
   readonly write: boolean;
-  /** The id shared by pipelined writes, so that a shard that refuses one also refuses the rest (`Request.chain`). */
+  /** The id shared by pipelined writes, so that a shard that escalates one also escalates the rest (`Request.chain`). */
   chain: number = NO_CHAIN;
   /** The result of `scriptIdOf` for a script, or of `combinedScriptId` for the scripts of a transaction. */
   script: number = NO_SCRIPT;
   /** While this request is in flight, the connection sends nothing to another shard: see `ShardOrder`. */
   isExclusive = false;
-  /** The shard has refused the request, and it has not been sent to the coordinator yet. */
-  isRefused = false;
+  /** The shard has escalated the request, and it has not been sent to the coordinator yet. */
+  isEscalated = false;
   /** The session and sequence number of a write that the client may safely resend. */
   origin: CommandOrigin | undefined = undefined;
   /** The arrival time, on the clock of `CommandTimer`. */
@@ -162,7 +162,7 @@ export class InFlightRequest extends ReplyEntry implements CostedRequest, TimedR
 
   complete(reply: Reply): void {
     assert(this.reply === undefined, "a request is completed once");
-    if (needsCoordinator(reply) && this.group !== COORDINATOR) return this.owner.onRefused(this);
+    if (needsCoordinator(reply) && this.group !== COORDINATOR) return this.owner.onEscalated(this);
     this.reply = reply;
     this.owner.onCompleted(this);
   }

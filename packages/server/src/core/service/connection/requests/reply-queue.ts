@@ -200,7 +200,7 @@ export class ReplyQueue {
   overtake(request: InFlightRequest): void {
     for (let entry = request.next; entry !== undefined; entry = entry.next) {
       if (!(entry instanceof InFlightRequest) || entry.group !== request.group || entry.overtaken) continue;
-      if (entry.reply?.type === "error" || entry.isRefused) continue;
+      if (entry.reply?.type === "error" || entry.isEscalated) continue;
       assert(!entry.write, "a write waits for the reads before it");
       entry.overtaken = true;
       // A read whose reply was dropped for its size has been counted already.
@@ -212,8 +212,8 @@ export class ReplyQueue {
     }
   }
 
-  /** A read has been refused. It will run on the coordinator, and the later reads of its shard must follow it. */
-  refuse(request: InFlightRequest): void {
+  /** A read has been escalated. It will run on the coordinator, and the later reads of its shard must follow it. */
+  escalate(request: InFlightRequest): void {
     if (!request.overtaken) return this.overtake(request);
     request.overtaken = false;
     this.readsToRepeat -= 1;

@@ -8,7 +8,7 @@ import { ReadWindow } from "./read-window.ts";
  * Several reads or several writes may be in flight together, but never reads and writes.
  *
  * The coordinator counts as one more shard, but its requests may use any key. A request to it therefore waits for all
- * shards, and all shards wait for it. An *exclusive* request is one that its shard may refuse, such as a script that
+ * shards, and all shards wait for it. An *exclusive* request is one that its shard may escalate, such as a script that
  * may use undeclared keys. Requests to other shards wait for it too, because it may end up at the coordinator.
  */
 export class ShardOrder {

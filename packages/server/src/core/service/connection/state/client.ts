@@ -230,7 +230,7 @@ export abstract class Client implements RequestOwner, PubSubClient, TrackingClie
    */
   abstract revokeAccess(): void;
   abstract onCompleted(request: InFlightRequest): void;
-  abstract onRefused(request: InFlightRequest): void;
+  abstract onEscalated(request: InFlightRequest): void;
   abstract onRetried(request: InFlightRequest): void;
   abstract onPostponed(request: InFlightRequest, bytes: number): void;
 }

@@ -1,12 +1,12 @@
 import { LEVEL_3, type Slot } from "../../../base/index.ts";
 import {
   CLAIM_PAGE,
-  FIRST_EXCLUSIVE_PAGE,
+  FIRST_UNSHARED_PAGE,
   hasClaimPage,
   hasLegacyId,
   idOf,
   isRootOf,
-  markIdExclusive,
+  markIdUnshared,
   missPage,
   rootNumber,
   rootsOf,
@@ -45,23 +45,23 @@ export function checkRoots({ context, slot }: Original, payload: Uint8Array, sha
 }
 
 /**
- * Returns what to store so that the value has an exclusive id. Only a value that really shares its id is copied to a
+ * Returns what to store so that the value has an unshared id. Only a value that really shares its id is copied to a
  * new one, and replacing its head row then frees the old pages. The function has no effect on the store. It throws
  * PageMissing if it needs pages that are not in memory, or if the copy exceeds the command's limits. `earlier` are the
  * values that the same command saves first, whose claims are not stored yet.
  */
-export function withExclusiveId(value: Original, saved: Saved, earlier: readonly Original[]): Saved {
+export function withUnsharedId(value: Original, saved: Saved, earlier: readonly Original[]): Saved {
   if (saved.id === 0) return saved;
   const { context, slot, key, row } = value;
   if (row === null || !hasLegacyId(row.payload)) {
-    markIdExclusive(saved.payload, row !== null && hasClaimPage(row.payload));
+    markIdUnshared(saved.payload, row !== null && hasClaimPage(row.payload));
     return saved;
   }
   const isContested = earlier.some(
     (other) => other.slot === slot && other.row !== null && idOf(other.row.payload) === saved.id,
   );
   if (isContested || !(mayClaim(context, slot, row.payload) ?? missPage())) return underNewId(value, saved);
-  markIdExclusive(saved.payload, true);
+  markIdUnshared(saved.payload, true);
   return { ...saved, pages: new Map(saved.pages).set(CLAIM_PAGE, claimOf(key)) };
 }
 
@@ -75,8 +75,8 @@ export function moveValue(context: CommandContext, slot: Slot, key: Uint8Array, 
   if (isClaimable === undefined) return undefined;
   if (!isClaimable) return copyValue(context, slot, row, slot);
   context.pages.putPage(slot, idOf(row.payload), CLAIM_PAGE, claimOf(key));
-  const payload = withNextPage(row.payload, FIRST_EXCLUSIVE_PAGE);
-  markIdExclusive(payload, true);
+  const payload = withNextPage(row.payload, FIRST_UNSHARED_PAGE);
+  markIdUnshared(payload, true);
   return newRow(row.kind, row.expiresAtMs, row.version, payload);
 }
 
@@ -115,6 +115,6 @@ function underNewId({ context, slot }: Original, { id, payload, pages, edits }: 
   if (!context.charge(bytes)) missPage();
   const newId = context.pages.allocateValueId();
   const head = withId(payload, newId);
-  markIdExclusive(head, false);
+  markIdUnshared(head, false);
   return { id: newId, payload: head, pages: all, edits: [], unlinked: [] };
 }

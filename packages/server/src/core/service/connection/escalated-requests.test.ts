@@ -13,7 +13,7 @@ const KEYS = ["a", "b", "c"] as const;
 const APPEND_TO = "return redis.call('APPEND', ARGV[1], ARGV[2])";
 const READ_FROM = "return redis.call('GET', ARGV[1])";
 
-/** Answers the waiting request at `position` with a refusal. */
+/** Answers the waiting request at `position` with an escalation. */
 function refuse(node: FakeNode, position = 0): void {
   node.waiting.splice(position, 1)[0]?.complete(NEEDS_COORDINATOR);
   node.pass();
@@ -29,7 +29,7 @@ function answerAll(node: FakeNode): void {
 const shown = (node: FakeNode): string[] =>
   node.waiting.map((request) => `${node.coordinated.has(request) ? "*" : ""}${request.spec.name}`);
 
-test("refused writes go to the coordinator in order once nothing is in flight, and later writes take a new chain", () => {
+test("escalated writes go to the coordinator in order once nothing is in flight, and later writes take a new chain", () => {
   const { node, client } = world(cluster);
   client.pipeline(["APPEND", "a", "1"], ["SET", "b", "x"], ["APPEND", "a", "2"]);
   const [chain, ...others] = node.waiting.map((request) => request.chain);
@@ -76,7 +76,7 @@ test("a script holds back the commands for other shards, unless there is only on
   expect(sent({ coordinator: false })).toEqual(["eval", "set", "set"]);
 });
 
-test("a script that has long stayed in its shard holds back nothing, until it is refused or pipelines are ordered", () => {
+test("a script that has long stayed in its shard holds back nothing, until it is escalated or pipelines are ordered", () => {
   const { node, client } = world(cluster);
   const runs = (count: number): void => {
     client.pipeline(...Array.from({ length: count }, () => ["EVAL", APPEND_TO, "1", "a", "a", "x"]));
@@ -98,7 +98,7 @@ test("a script that has long stayed in its shard holds back nothing, until it is
   expect(startedAtOnce()).toBe(1);
 });
 
-test("the reads after a refused read-only script are repeated, so that none sees an older state than the script", () => {
+test("the reads after an escalated read-only script are repeated, so that none sees an older state than the script", () => {
   const { node, client, another } = world(cluster);
   const writer = another();
   client.pipeline(["EVAL_RO", READ_FROM, "1", "a", "a"], ["GET", "a"]);
@@ -110,7 +110,7 @@ test("the reads after a refused read-only script are repeated, so that none sees
   expect(client.take()).toEqual(["new", "new"]);
 });
 
-test("the refused writes of a client that has disconnected still execute", () => {
+test("the escalated writes of a client that has disconnected still execute", () => {
   const { node, connections, client } = world(cluster);
   client.pipeline(["APPEND", "a", "1"], ["APPEND", "a", "2"]);
   refuse(node);
@@ -121,7 +121,7 @@ test("the refused writes of a client that has disconnected still execute", () =>
   expect(connections.requestsInFlight).toBe(0);
 });
 
-test("a script that keeps being refused skips its shard, and returns there when it stays in it", () => {
+test("a script that keeps being escalated skips its shard, and returns there when it stays in it", () => {
   const { node, client } = world(cluster);
   const triesShard = (isRefused: boolean): boolean => {
     client.send("EVAL", APPEND_TO, "1", "a", "b", "x");
@@ -138,7 +138,7 @@ test("a script that keeps being refused skips its shard, and returns there when 
   expect(tries(10, false)).toBe(10);
 });
 
-test("a refused take of a blocking command and a refused part of a multi-key command go to the coordinator", () => {
+test("an escalated take of a blocking command and an escalated part of a multi-key command go to the coordinator", () => {
   const { node, client } = world({ shards: 3, coordinator: true });
   client.ask("RPUSH", "a", "job");
   node.reply = (request) => (node.coordinated.has(request) ? undefined : NEEDS_COORDINATOR);
@@ -163,7 +163,7 @@ test("FLUSHALL on the cluster port is repeated while a shard has locks, but not 
   expect([client.take(), node.rows.size]).toEqual([["OK"], 0]);
 });
 
-describe("whatever is refused, retried or postponed", () => {
+describe("whatever is escalated, retried or postponed", () => {
   const key = fc.constantFrom(...KEYS);
   const command = fc.oneof(
     fc.tuple(key, fc.nat(9)).map(([name, digit]) => ["APPEND", name, String(digit)]),

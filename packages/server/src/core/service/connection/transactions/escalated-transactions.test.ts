@@ -35,7 +35,7 @@ test("a WATCH of another slot, pipelined after one that fails, waits for that re
   expect(client.take()).toEqual(["-CLUSTERDOWN The shard has no leader", "OK", "OK", "QUEUED", null]);
 });
 
-test("of two slots that are both watched the second is still refused, also when it is pipelined", () => {
+test("of two slots that are both watched the second is still escalated, also when it is pipelined", () => {
   const { node, another } = world({ manual: true });
   const client = another(true);
   client.pipeline(["WATCH", "foo"], ["WATCH", "bar"], ["UNWATCH"], ["WATCH", "bar"]);

@@ -11,13 +11,13 @@ const OVERTAKEN = errorReply(
 );
 
 /**
- * Sends the requests of one connection that shards have refused to the coordinator, in the order of the commands.
+ * Sends the requests of one connection that shards have escalated on to the coordinator, in the order of the commands.
  *
- * A shard that has refused a write also refuses the later writes of its chain, and the later reads of a refused read
+ * A shard that has escalated a write also escalates the later writes of its chain, and the later reads of an escalated read
  * are repeated. The connection must start nothing while `count` is above 0. When everything in flight has been answered
- * or refused, the refused requests are therefore the last ones of their shards, and can run again without reordering.
+ * or escalated, the escalated requests are therefore the last ones of their shards, and can run again without reordering.
  */
-export class RefusedRequests {
+export class EscalatedRequests {
   /** The number of requests that wait to be sent to the coordinator. */
   count = 0;
   readonly #replies: ReplyQueue;
@@ -32,8 +32,8 @@ export class RefusedRequests {
   }
 
   add(request: InFlightRequest): void {
-    if (!request.write && !this.#isClosed) this.#replies.refuse(request);
-    request.isRefused = true;
+    if (!request.write && !this.#isClosed) this.#replies.escalate(request);
+    request.isEscalated = true;
     this.count += 1;
   }
 
@@ -43,7 +43,7 @@ export class RefusedRequests {
     this.#abandoned = this.#replies.first;
   }
 
-  /** Passes to `send` the oldest refused requests that may run concurrently, if nothing else is running. */
+  /** Passes to `send` the oldest escalated requests that may run concurrently, if nothing else is running. */
   resend(send: (request: InFlightRequest) => void): void {
     const requests = this.#pending();
     if (requests.some(isRunning)) return;
@@ -51,15 +51,15 @@ export class RefusedRequests {
     const due = this.#dueAmong(requests);
     this.count -= due.length;
     for (const request of due) {
-      request.isRefused = false;
+      request.isEscalated = false;
       request.chain = NO_CHAIN;
       this.#order.moveToCoordinator(request);
       if (overtaken.has(request)) {
-        mark("connection: refused request overtaken");
+        mark("connection: escalated request overtaken");
         request.complete(OVERTAKEN);
       } else if (this.#isClosed && !request.write) request.complete(NIL);
       else {
-        mark("connection: refused request coordinated");
+        mark("connection: escalated request coordinated");
         send(request);
       }
     }
@@ -79,7 +79,7 @@ export class RefusedRequests {
     const due: InFlightRequest[] = [];
     for (const request of requests) {
       if (request.droppedBytes !== undefined && !this.#isClosed) break;
-      if (!request.isRefused) continue;
+      if (!request.isEscalated) continue;
       if (request.write !== (due[0] ?? request).write) break;
       due.push(request);
     }
@@ -87,11 +87,11 @@ export class RefusedRequests {
   }
 }
 
-const isRunning = ({ reply, isRefused, droppedBytes }: InFlightRequest): boolean =>
-  reply === undefined && !isRefused && droppedBytes === undefined;
+const isRunning = ({ reply, isEscalated, droppedBytes }: InFlightRequest): boolean =>
+  reply === undefined && !isEscalated && droppedBytes === undefined;
 
 /**
- * Returns the refused writes that can no longer run in order, because a later write to their shard may have taken
+ * Returns the escalated writes that can no longer run in order, because a later write to their shard may have taken
  * effect. A shard can forget a broken chain, and the outcome of a write can be unknown.
  *
  * Writes in a client's own session have no guaranteed order, so they never fail for this reason.
@@ -101,9 +101,9 @@ function overtakenAmong(requests: readonly InFlightRequest[]): Set<InFlightReque
   const written = new Set<GroupId>();
   for (let at = requests.length - 1; at >= 0; at -= 1) {
     const request = requests[at] as InFlightRequest;
-    const { group, reply, chain, isRefused, origin } = request;
+    const { group, reply, chain, isEscalated, origin } = request;
     if (reply !== undefined && chain !== NO_CHAIN) written.add(group);
-    if (isRefused && origin === undefined && written.has(group)) overtaken.add(request);
+    if (isEscalated && origin === undefined && written.has(group)) overtaken.add(request);
   }
   return overtaken;
 }
