@@ -37,3 +37,12 @@ test("a library that loops or needs too much memory is refused", () => {
   const large = load(newRuntime(), "local t = {} for i = 1, 1.1e6 do t[i] = i end");
   expect(large).toMatchObject({ text: expect.stringContaining("needs more than 16777216 bytes") });
 });
+
+test("a library whose name would not fit into the name of a system row is refused", () => {
+  const named = (length: number): LoadedLibrary["result"] => {
+    const code = `#!lua name=${"n".repeat(length)}\nredis.register_function('f', function() end)`;
+    return testEngine.at(LEVEL_3).loadLibrary(latin1Bytes(code), () => undefined).result;
+  };
+  expect(named(240)).toHaveProperty("library");
+  expect(named(241)).toMatchObject({ text: "Library names can be at most 240 characters long" });
+});

@@ -3,6 +3,7 @@
 import { latin1 } from "../../base/index.ts";
 import { type ErrorReply, err, type LibraryFunction, type Reply } from "../commands/index.ts";
 import { splitInline } from "../resp/index.ts";
+import { LIBRARY_NAME_BYTES_MAX } from "./limits.ts";
 import { SHEBANG_BYTES_MAX } from "./shebang.ts";
 
 /** The parsed first line of a library, such as `#!lua name=jobs`. */
@@ -14,6 +15,7 @@ export interface LibraryHeader {
 
 const NAME = /^\w+$/;
 const INVALID_HEADER = err("Invalid library metadata");
+const NAME_TOO_LONG = err(`Library names can be at most ${LIBRARY_NAME_BYTES_MAX} characters long`);
 const invalidName = (what: string): ErrorReply =>
   err(`${what} names can only contain letters, numbers, or underscores(_) and must be at least one character long`);
 
@@ -31,6 +33,7 @@ export function libraryHeaderOf(code: Uint8Array): LibraryHeader | ErrorReply {
   }
   if (name === undefined) return err("Library name was not given");
   if (!NAME.test(name)) return invalidName("Library");
+  if (name.length > LIBRARY_NAME_BYTES_MAX) return NAME_TOO_LONG;
   if (engine.toLowerCase() !== "#!lua") return err(`Engine '${engine.slice(2).replace(/[\r\n]/g, " ")}' not found`);
   return { name, length };
 }

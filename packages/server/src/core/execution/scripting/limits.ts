@@ -44,6 +44,8 @@ export const LIBRARY_INSTRUCTIONS_SHARE: number = 1 / 4;
 export const LIBRARY_IMAGE_BYTES_MAX: number = 16 * MIB;
 /** That copy is charged one unit of work for this many bytes. */
 export const IMAGE_BYTES_PER_WORK_BYTE = 16;
+/** A library's name is part of the name of its system row, which may have 255 bytes. */
+export const LIBRARY_NAME_BYTES_MAX = 240;
 /** A library's top level may write this many lines of this length to the log. The rest is dropped. */
 export const LIBRARY_LOG_LINES_MAX = 100;
 export const LIBRARY_LOG_LINE_BYTES_MAX = 1_024;

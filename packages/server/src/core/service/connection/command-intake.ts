@@ -344,7 +344,7 @@ export class CommandIntake {
     if (spec.family === "sessions") return this.#changeSession(spec, args);
     // Clients send CLIENT CACHING before each read of a pipeline, and it concerns only the next command.
     if (spec.name === "client" && isCaching(args)) return this.#runLocal(spec, args);
-    if (!this.#replies.empty || this.#shared.pause.holdsCommand(spec)) return this.#hold({ spec, args, origin });
+    if (!this.#replies.empty || this.#shared.pause.holdsCommand(spec, args)) return this.#hold({ spec, args, origin });
     // Only expensive local work needs admission control here. A command with an opcode does its work on shards, which
     // apply admission control themselves.
     if (spec.opcode > 0 || !isExpensive(spec, this.#shared.pubsub)) return this.#runLocal(spec, args);

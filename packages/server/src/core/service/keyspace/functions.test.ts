@@ -53,3 +53,18 @@ test("SCRIPT SHOW returns the text from any shard that has it", () => {
   client.ask("SCRIPT", "LOAD", "return 1");
   expect(client.ask("SCRIPT", "SHOW", sha.toUpperCase())).toBe("return 1");
 });
+
+test("CLIENT PAUSE WRITE holds a change of functions, but not a read", () => {
+  const { client, another, node } = world({ coordinator: true });
+  const operator = another();
+  operator.ask("CLIENT", "PAUSE", "100000", "WRITE");
+  expect(client.ask("FUNCTION", "LIST")).toEqual([]);
+  client.send("FUNCTION", "LOAD", CODE);
+  node.pass();
+  node.pass();
+  expect(client.take()).toEqual([]);
+  operator.ask("CLIENT", "UNPAUSE");
+  node.pass();
+  node.pass();
+  expect(client.take()).toEqual(["l"]);
+});

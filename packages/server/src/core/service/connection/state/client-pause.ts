@@ -1,4 +1,4 @@
-import type { CommandSpec } from "../../../execution/commands/index.ts";
+import { type CommandSpec, findSubcommand } from "../../../execution/commands/index.ts";
 
 /** The commands that CLIENT PAUSE holds. */
 export const PauseMode = { none: 0, writes: 1, all: 2 } as const;
@@ -26,8 +26,10 @@ export class ClientPause {
   }
 
   /** Whether the pause holds a local command. CLIENT is never held, so that CLIENT UNPAUSE can run. */
-  holdsCommand({ name, flags }: CommandSpec): boolean {
-    if (this.mode === PauseMode.none || name === "client") return false;
+  holdsCommand(spec: CommandSpec, args: readonly Uint8Array[]): boolean {
+    if (this.mode === PauseMode.none || spec.name === "client") return false;
+    const [first] = args;
+    const { name, flags } = (first && findSubcommand(spec, first)) ?? spec;
     return this.holds(flags.includes("write") || PUBLISHES.has(name));
   }
 
