@@ -22,6 +22,16 @@ const alias = [
  * Tests of real processes that assert durations. They run one file at a time, so that they do not slow each other down.
  */
 const TIMED = ["test/e2e/{failover,peer-kill,start}.test.ts"];
+/** CI runs these files (`npm run slow`), but `npm test` does not, so that it stays under 10 minutes. */
+const SLOW_UNIT = [
+  "packages/sim/src/**/{porcupine,power-loss,run,minimize,keyspace,stale-membership,snapshots,members,short-reads}.test.ts",
+  "packages/server/src/daemon/**/{host-agent,launcher,closing}.test.ts",
+  "packages/server/src/core/**/{cold-collections,large-sizes}.test.ts",
+];
+const SLOW_E2E = [
+  "test/e2e/{databases,deploy,export-import,grpc-sessions,hanging-disk,keyspace,large-pipelines}.test.ts",
+  "test/e2e/{operations,refusals,reshard,restart,tls,users}.test.ts",
+];
 /** Tests that take minutes or download packages. `npm run long` runs them. */
 const LONG = "test/long/*.test.ts";
 const LONG_TIMED = "test/long/kills.test.ts";
@@ -39,6 +49,22 @@ const PROCESSES_WORKERS = Math.ceil(1.5 * availableParallelism());
  * there. The reporter names each test that needed a retry. Unit tests, and all tests outside CI, get one attempt.
  */
 const PROCESSES_RETRIES = process.env["CI"] === "true" ? 2 : 0;
+
+/** Defines a project of unit tests. */
+const inProcess = (name: string, files: TestProjectInlineConfiguration["test"]): TestProjectInlineConfiguration => ({
+  extends: true,
+  test: {
+    name,
+    testTimeout: scaled(120_000),
+    pool: "forks",
+    // By default vitest leaves one CPU unused.
+    maxWorkers: availableParallelism(),
+    // Isolation would spend nearly half of the time on starting processes and importing modules. No test has global state.
+    isolate: false,
+    sequence: { groupOrder: 0 },
+    ...files,
+  },
+});
 
 /** Defines a project of tests that start real processes. Projects run one after another, by `groupOrder`. */
 const onProcesses = (
@@ -71,22 +97,10 @@ export default defineConfig({
     expect: { poll: { timeout: 20_000 } },
     reporters: [source("scripts/progress-reporter.ts"), source("scripts/closing-line-reporter.ts")],
     projects: [
-      {
-        extends: true,
-        test: {
-          name: "unit",
-          include: ["packages/*/src/**/*.test.ts"],
-          testTimeout: scaled(120_000),
-          pool: "forks",
-          // By default vitest leaves one CPU unused.
-          maxWorkers: availableParallelism(),
-          // Isolation would spend nearly half of the time on starting processes and importing modules. No test has
-          // global state.
-          isolate: false,
-          sequence: { groupOrder: 0 },
-        },
-      },
-      onProcesses("e2e", 1, { include: ["test/**/*.test.ts"], exclude: [...TIMED, LONG] }),
+      inProcess("unit", { include: ["packages/*/src/**/*.test.ts"], exclude: SLOW_UNIT }),
+      inProcess("slow-unit", { include: SLOW_UNIT }),
+      onProcesses("slow-e2e", 1, { include: SLOW_E2E }),
+      onProcesses("e2e", 1, { include: ["test/**/*.test.ts"], exclude: [...TIMED, ...SLOW_E2E, LONG] }),
       onProcesses("e2e-timed", 2, { include: TIMED, maxWorkers: 1 }),
       onProcesses("long", 3, { include: [LONG], exclude: [LONG_TIMED] }),
       onProcesses("long-timed", 4, { include: [LONG_TIMED], maxWorkers: 1 }),

@@ -68,7 +68,7 @@ const library = (name: string, result: number, paddingBytes = 0): string =>
 
 /** Calls the function through keys of many slots, and returns the different replies. */
 const callEverywhere = async (ask: Ask, name: string): Promise<Plain[]> => [
-  ...new Set(await Promise.all([..."abcdefgh"].map((key) => ask("fcall", name, "1", key)))),
+  ...new Set(await Promise.all("abcdefgh".split("").map((key) => ask("fcall", name, "1", key)))),
 ];
 
 test("libraries at their size limit reach new shards, and survive a restart of all nodes", TIMEOUT, async () => {

@@ -125,7 +125,7 @@ test("pods bootstrap, change addresses, join, lose a volume, leave, and are back
   await pods.exec("wait", "--ready");
   const grown = await status();
   expect(grown.nodes.map(({ zone }) => zone)).toEqual(["zone-0", "zone-1", "zone-2", "zone-0"]);
-  expect(grown.nodes.map(({ replicas }) => replicas).sort()).toEqual([3, 4, 7, 7]);
+  expect(grown.nodes.map(({ replicas }) => replicas).sort((a, b) => a - b)).toEqual([3, 4, 7, 7]);
 
   // A pod with an empty volume is rejected until the operator replaces it, and then has a new node id.
   await pods.child(1).signal("SIGKILL");
