@@ -46,6 +46,12 @@ export function readKeysOf({ spec, args }: ReadCommand, reply: Reply): ReadKeys 
   return found;
 }
 
+/** The keys that the writes of a command or transaction name. */
+export const writtenKeysOf = ({ spec, args }: ReadCommand): Uint8Array[] =>
+  [...(spec.commandsIn?.(args) ?? [{ spec, args }])].flatMap((command) =>
+    isWrite(command.spec) ? keysOf(command.spec, command.args) : [],
+  );
+
 function addKeys({ keys, uncacheable }: ReadKeys, spec: CommandSpec, args: readonly Uint8Array[]): void {
   // WATCH is an internal command.
   if (isWrite(spec) || spec.family === "internal") return;

@@ -1,8 +1,15 @@
 import { mapKeyOf } from "../../base/index.ts";
+import type { Tracker } from "./tracker.ts";
 
 /** The memory of each of the two generations. A read that lasts for longer than one is invalidated in any case. */
 const GENERATION_BYTES_MAX: number = 4 * 1024 * 1024;
-const ENTRY_BYTES = 64;
+const ENTRY_BYTES = 96;
+
+/** The last change of a key: its value of `RecentChanges.now`, and the chain id of its write. */
+interface Change {
+  readonly number: number;
+  readonly writer: number;
+}
 
 /**
  * The keys that have changed while tracked reads were in flight. An invalidation can overtake the reply with the old
@@ -13,14 +20,14 @@ export class RecentChanges {
   now = 0;
   /** Any key may have changed up to this number. */
   #unknownUntil = 0;
-  #newer: Map<string, number> = new Map();
-  #older: Map<string, number> = new Map();
+  #newer: Map<string, Change> = new Map();
+  #older: Map<string, Change> = new Map();
   #olderUntil = 0;
   #newerBytes = 0;
 
-  add(key: string): void {
+  add(key: string, writer: number): void {
     this.now += 1;
-    this.#newer.set(mapKeyOf(key), this.now);
+    this.#newer.set(mapKeyOf(key), { number: this.now, writer });
     this.#newerBytes += ENTRY_BYTES + key.length;
     if (this.#newerBytes <= GENERATION_BYTES_MAX) return;
     this.#unknownUntil = Math.max(this.#unknownUntil, this.#olderUntil);
@@ -38,8 +45,11 @@ export class RecentChanges {
     this.#newerBytes = 0;
   }
 
-  hasChanged(key: string, since: number): boolean {
+  /** A key counts as unchanged if `author` has made its last change. */
+  hasChanged(key: string, since: number, author?: Pick<Tracker, "ignores">): boolean {
+    if (this.#unknownUntil > since) return true;
     const name = mapKeyOf(key);
-    return Math.max(this.#unknownUntil, this.#newer.get(name) ?? this.#older.get(name) ?? 0) > since;
+    const last = this.#newer.get(name) ?? this.#older.get(name);
+    return last !== undefined && last.number > since && author?.ignores(last.writer) !== true;
   }
 }

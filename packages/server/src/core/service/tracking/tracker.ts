@@ -71,6 +71,11 @@ export class Tracker {
     return mode === "optin" ? this.#hasCaching : mode !== "optout" || !this.#hasCaching;
   }
 
+  /** Whether the client may cache what it writes: it is told of later changes without a read, but not of its own. */
+  get cachesWrites(): boolean {
+    return this.options.isNoLoop && this.options.mode === "bcast";
+  }
+
   /** The client has sent a write with this chain id, by which NOLOOP recognizes its changes. */
   wrote(chain: number): void {
     if (chain === this.#chain || chain === NO_CHAIN) return;

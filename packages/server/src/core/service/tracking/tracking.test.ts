@@ -62,6 +62,19 @@ test("a change that overtakes the reply of a read is reported after that reply",
   expect(client.take()).toEqual([null, invalidation("a")]);
 });
 
+test("with BCAST and NOLOOP, another client's change that overtakes the reply of a write is reported after it", () => {
+  const { client, node, feed, change, pass } = tracking("BCAST NOLOOP");
+  const execute = vi.spyOn(node, "execute");
+  node.manual = true;
+  client.send("MSET", "{t}a", "1", "{t}b", "1");
+  const chain = execute.mock.calls[0]?.[0].chain as number;
+  feed.changed(["{t}a", "{t}b"].map((key) => [key, chain]));
+  expect(change("{t}a")).toEqual([invalidation("{t}a")]);
+  node.answerAll();
+  pass(0);
+  expect(client.take()).toEqual(["OK", invalidation("{t}a")]);
+});
+
 test("lost changes flush the clients that have keys, and a key without a known leader cannot be cached", () => {
   const { client, node, feed, change } = tracking();
   feed.lost();

@@ -1,10 +1,10 @@
 import { latin1, mark } from "../../base/index.ts";
-import { type Reply, slotOfKey } from "../../execution/commands/index.ts";
+import { isWrite, type Reply, slotOfKey } from "../../execution/commands/index.ts";
 import { type ChangeListener, FEED_SILENCE_MS, type NodeApi } from "../../node/index.ts";
 import type { SubscriberOutputLimits } from "../pubsub/index.ts";
 import { KeyTable } from "./key-table.ts";
 import { PrefixTable } from "./prefix-table.ts";
-import { mayReadKeys, readKeysOf } from "./read-keys.ts";
+import { mayReadKeys, readKeysOf, writtenKeysOf } from "./read-keys.ts";
 import { RecentChanges } from "./recent-changes.ts";
 import { type ReadCommand, type TrackedRead, Tracker, type TrackingClient, type TrackingOptions } from "./tracker.ts";
 
@@ -88,7 +88,8 @@ export class Tracking implements ChangeListener {
 
   /** Call this before a command is sent. Returns undefined if its reply is not tracked. */
   beginRead(tracker: Tracker, command: ReadCommand): TrackedRead | undefined {
-    if (!tracker.tracksCommand || !mayReadKeys(command.spec)) return undefined;
+    const isCacheable = mayReadKeys(command.spec) || (tracker.cachesWrites && isWrite(command.spec));
+    if (!tracker.tracksCommand || !isCacheable) return undefined;
     const since = command.origin === undefined ? this.#recent.now : Number.NEGATIVE_INFINITY;
     tracker.openReads += 1;
     this.#openReads += 1;
@@ -120,6 +121,10 @@ export class Tracking implements ChangeListener {
       if (this.mayBeOutdated(bytes, key, since)) outdated.add(key);
       else if (!isBroadcast) this.#keys.add(tracker, key);
     }
+    for (const bytes of tracker.cachesWrites ? writtenKeysOf(command) : []) {
+      const key = latin1(bytes);
+      if (this.prefixes.matches(tracker, key) && this.mayBeOutdated(bytes, key, since, tracker)) outdated.add(key);
+    }
     if (outdated.size > 0) {
       mark("tracking: invalidation follows the reply");
       tracker.invalidate([...outdated]);
@@ -127,10 +132,12 @@ export class Tracking implements ChangeListener {
     this.#trim();
   }
 
-  /** `key` is `bytes` as Latin-1 text. */
-  mayBeOutdated(bytes: Uint8Array, key: string, since: number): boolean {
+  /** `key` is `bytes` as Latin-1 text. If the reply is that of a write, `author` has sent it. */
+  mayBeOutdated(bytes: Uint8Array, key: string, since: number, author?: Tracker): boolean {
     const { keyChanges } = this.#deps.node;
-    return this.#recent.hasChanged(key, since) || !(keyChanges.coversAll || keyChanges.covers(slotOfKey(bytes)));
+    return (
+      this.#recent.hasChanged(key, since, author) || !(keyChanges.coversAll || keyChanges.covers(slotOfKey(bytes)))
+    );
   }
 
   #trim(): void {
@@ -140,7 +147,7 @@ export class Tracking implements ChangeListener {
 
   changed(keys: Parameters<ChangeListener["changed"]>[0]): void {
     for (const [key, writer] of keys) {
-      if (this.#openReads > 0) this.#recent.add(key);
+      if (this.#openReads > 0) this.#recent.add(key, writer);
       this.#keys.invalidate(key, writer);
     }
     this.prefixes.invalidate(keys);
