@@ -1,6 +1,7 @@
 import { once } from "node:events";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { get, type IncomingMessage } from "node:http";
+import { connect } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { text } from "node:stream/consumers";
@@ -138,6 +139,14 @@ test("from another host, a restricted user cannot become one without a password"
   expect(await call("GET a")).toMatch(/^-NOAUTH/);
 });
 
+test("from another host, a user that loses its password is disconnected", async () => {
+  const { tunnel, admin } = await start(["alice on >pw &* +@all"]);
+  const { call, socket } = await tunnel(REMOTE, "alice:pw");
+  expect(await call("SUBSCRIBE news")).toContain("subscribe");
+  admin.ask("ACL", "SETUSER", "alice", "nopass");
+  await once(socket, "close");
+});
+
 test("with a password set, every request needs it, and a wrong one is logged", async () => {
   const { ask, statuses, tunnel, admin } = await start(["default resetpass >secret"], "yes");
   expect(await statuses(ROUTES)).toEqual(all(ROUTES, 401));
@@ -189,6 +198,15 @@ test("a request that offers another protocol is answered as before", async () =>
   const offer = { connection: "Upgrade, HTTP2-Settings", upgrade: "h2c", "http2-settings": "" };
   expect(await ask("/healthz", offer)).toMatchObject({ status: 200, body: "ok\n" });
   expect(JSON.parse((await ask("/status?usage", offer)).body)).toMatchObject({ ready: true });
+});
+
+test("an offer of another protocol behind a pipelined request ends only its connection", async () => {
+  const { ask, port } = await start();
+  const request = "GET /healthz HTTP/1.1\r\nhost: x\r\n";
+  const socket = connect(port, "127.0.0.1").resume();
+  socket.write(`${request}\r\n${request}connection: upgrade\r\nupgrade: h2c\r\n\r\n`);
+  await once(socket, "close");
+  expect((await ask("/healthz")).status).toBe(200);
 });
 
 test("the status names the nodes that do not reply, and the plan the reason for a refusal", async () => {

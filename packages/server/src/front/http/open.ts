@@ -53,7 +53,13 @@ function ignoreUpgrade(request: IncomingMessage, onRequest: RequestListener): vo
   const { socket } = request;
   const response = new ServerResponse(request);
   response.shouldKeepAlive = false;
-  response.assignSocket(socket);
+  try {
+    response.assignSocket(socket);
+  } catch {
+    // The response to an earlier, pipelined request still has the socket. Node no longer queues responses behind it.
+    socket.destroy();
+    return;
+  }
   response.once("finish", () => socket.destroySoon());
   socket.setTimeout(REQUEST_MS_MAX, () => socket.destroy());
   onRequest(request, response);

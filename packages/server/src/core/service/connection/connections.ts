@@ -70,7 +70,9 @@ export class Connections extends SharedState {
     for (const client of this.clients.values()) {
       const { user, subscriber } = client;
       const now = user === undefined ? this.access.initial : this.access.renewed(user);
-      if (now === undefined && user !== undefined) client.revokeAccess();
+      // A client that is merely signed out would keep its subscriptions and its MONITOR.
+      const isLockedOut = now === undefined || (client.needsPassword && now.nopass);
+      if (isLockedOut && user !== undefined) client.revokeAccess();
       else if (now !== undefined && subscriber !== undefined && !allowsSubscriptions(now, subscriber))
         client.revokeAccess();
       else client.user = now;
