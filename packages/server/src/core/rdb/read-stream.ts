@@ -1,4 +1,4 @@
-import { EMPTY_BYTES, latin1 } from "../base/index.ts";
+import { bytesEqual, compareBytes, EMPTY_BYTES } from "../base/index.ts";
 import { EntryFlag, invalid, Type } from "./format.ts";
 import type { Decoding, RdbInput } from "./input.ts";
 import { ListpackReader } from "./listpack.ts";
@@ -183,8 +183,9 @@ function findPending(pending: readonly Unowned[], id: StreamId): Unowned | undef
   return pending[low]?.id === id ? pending[low] : undefined;
 }
 
-/** Sorts the names, because a Set would take quadratic time for very long ones. */
+/** Compares the names as bytes, because one may be longer than the longest string of JavaScript. */
 function mustDiffer(items: readonly { readonly name: Uint8Array }[], what: string): void {
-  const names = items.map(({ name }) => latin1(name)).sort();
-  if (names.some((name, at) => name === names[at - 1])) invalid(`two ${what} have the same name`);
+  const names = items.map(({ name }) => name).sort(compareBytes);
+  if (names.some((name, at) => at > 0 && bytesEqual(name, names[at - 1] as Uint8Array)))
+    invalid(`two ${what} have the same name`);
 }

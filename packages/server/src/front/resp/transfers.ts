@@ -79,6 +79,8 @@ async function runExport(job: RdbJob, connections: Connections, signal: AbortSig
     });
   });
   server.maxConnections = PRIVATE_CONNECTIONS_MAX;
+  // If a connection cannot be accepted, the export's process retries or fails. The error must not end the node.
+  server.on("error", () => undefined);
   try {
     await once(server.listen(0, LOOPBACK), "listening");
     await runProgram(job, (server.address() as AddressInfo).port, token, signal);
@@ -115,6 +117,8 @@ async function runProgram(job: RdbJob, port: number, token: string, signal: Abor
       signal,
     },
   );
+  // Without free file descriptors, the child has no pipes, and an event reports the error.
+  if (child.pid === undefined) throw (await once(child, "error"))[0] as Error;
   let messages = "";
   child.stderr.setEncoding("utf8").on("data", (text: string) => {
     messages = (messages + text.replace(/^export: \d+ %.*\n/gm, "")).slice(-MESSAGE_CHARACTERS_MAX);
