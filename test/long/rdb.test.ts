@@ -116,13 +116,13 @@ describe.each(REDIS_PROGRAMS)("%s", (program) => {
 
     const file = join(directory, "out.rdb");
     if (hasFieldTtls) {
-      expect(await onCluster("export", file)).toMatchObject({
+      expect(await onCluster("export", file, "--format", "rdb")).toMatchObject({
         code: 2,
         output: expect.stringMatching(/2 keys.*--rdb-target.*"large-hash"/),
       });
       expect(readdirSync(directory)).toEqual([]);
     }
-    await succeeds("export", file, ...(hasFieldTtls ? ["--rdb-target", vendor] : []));
+    await succeeds("export", file, ...(hasFieldTtls ? ["--rdb-target", vendor] : ["--format", "rdb"]));
     const loaded = await loading(program, "out.rdb");
     expect(await contentsOf(loaded.port, DATABASES)).toEqual(expected);
     await ask(loaded.connection, "SAVE");

@@ -19,9 +19,7 @@ export function register(program: Command): void {
   addTransferOptions(addRespOptions(program.command("export")))
     .description("write a snapshot of all keys with their values and TTLs; exit code 1 if keys were left out")
     .argument("[file]", "replaced only when the export is finished; - is standard output", "-")
-    .addOption(
-      new Option("--format <name>", "(default: rdb for a name with .rdb, otherwise jsonl)").choices(["jsonl", "rdb"]),
-    )
+    .addOption(new Option("--format <name>", "(default: jsonl, or rdb with --rdb-target)").choices(["jsonl", "rdb"]))
     .addOption(
       new Option(
         "--rdb-target <server>",
@@ -63,16 +61,21 @@ async function exportStopped(directories: readonly string[], file: string, optio
   return stoppable(stop, () => exportSource(open, file, options));
 }
 
-const isRdbExport = (file: string, { format }: ExportOptions): boolean =>
-  format === undefined ? /\.rdb(\.\w+)?$/.test(file) : format === "rdb";
+type FormatOptions = Pick<ExportOptions, "format" | "rdbTarget" | "users">;
+
+/** The file's name does not choose the format, because existing programs expect JSON lines under any name. */
+const isRdbExport = ({ format, rdbTarget }: FormatOptions): boolean =>
+  format === undefined ? rdbTarget !== undefined : format === "rdb";
 
 /** Undefined stands for JSON lines. */
-async function formatOf(file: string, options: ExportOptions): Promise<ExportFormat | undefined> {
-  const isRdb = isRdbExport(file, options);
+export async function formatOf(file: string, options: FormatOptions): Promise<ExportFormat | undefined> {
+  const isRdb = isRdbExport(options);
   if (isRdb && options.users === true)
     throw new SherdError("SHERD_CONFIG_INVALID", "An RDB file cannot hold the users of --users.");
   if (!isRdb && options.rdbTarget !== undefined)
     throw new SherdError("SHERD_CONFIG_INVALID", "--rdb-target needs --format rdb.");
+  if (!isRdb && options.format === undefined && /\.rdb(\.\w+)?$/.test(file))
+    process.stderr.write(`${file} is written as JSON lines. For a file that Redis loads, add --format rdb.\n`);
   return isRdb ? (await import("./rdb/index.ts")).rdbFormat(options.rdbTarget ?? "any") : undefined;
 }
 
@@ -82,7 +85,7 @@ async function exportStore(file: string, options: ExportOptions): Promise<ExitCo
   // Standard output needs no cleanup, and a write to it may block forever, so there a signal simply ends the process.
   return withStore(options, file !== data.STANDARD, (store) => {
     // The SCAN of Redis may return a key twice, and no server loads a file that has a key twice.
-    if (isRdbExport(file, options) && store.topology.kind !== "sherd")
+    if (isRdbExport(options) && store.topology.kind !== "sherd")
       throw new SherdError(
         "SHERD_CONFIG_INVALID",
         `${store.name} is not a sherd. Get its RDB file with \`redis-cli --rdb\`.`,

@@ -11,7 +11,7 @@ import {
 } from "../../../execution/commands/index.ts";
 
 const SAVED = "Nothing has to be saved: every acknowledged write is already on the disks of a majority of replicas.";
-const BACKUP = "For a backup, run `sherd backup DIRECTORY`; for an RDB file, `sherd export dump.rdb`.";
+const BACKUP = "For a backup, run `sherd backup DIRECTORY`; for an RDB file, `sherd export dump.rdb --format rdb`.";
 const LEADERS =
   "Leaders are elected automatically. To add a node, start it with --join; to remove one, run `sherd cluster remove`.";
 
