@@ -10,6 +10,7 @@ import { type Checkpoint, CheckpointKey, mustBeEmpty, releaseTtls, type Scope, s
 import { Follower } from "./follower.ts";
 import { layoutOf, type Master, Masters, slotsOfLayout } from "./masters.ts";
 import { StreamSpool } from "./stream-spool.ts";
+import { untilAborted } from "./until-aborted.ts";
 
 const POLL_MS = 20;
 const STATUS_INTERVAL_MS = 1_000;
@@ -52,7 +53,7 @@ export function follow(
       notify(
         "The source has a small backlog, so an interruption may need a new full copy. Raise it with CONFIG SET repl-backlog-size.\n",
       );
-    await withFollowers(options, keys, masters, (_, signal) => sleep(2 ** 31 - 1, undefined, { signal }));
+    await withFollowers(options, keys, masters, (_, signal) => untilAborted(signal));
   });
 }
 

@@ -15,6 +15,7 @@ import { LagClock } from "./lag.ts";
 import { LinkLost, MasterLink, type Position } from "./master-link.ts";
 import { SpoolApplier } from "./spool-applier.ts";
 import type { StreamSpool } from "./stream-spool.ts";
+import { untilAborted } from "./until-aborted.ts";
 
 const ACK_INTERVAL_MS = 1_000;
 /** A short pause keeps the gap within the source's backlog. */
@@ -115,7 +116,7 @@ export class Follower {
     const { signal } = this.#stopped;
     try {
       await this.#resume();
-      if (this.#options.address === undefined) await sleep(2 ** 31 - 1, undefined, { signal });
+      if (this.#options.address === undefined) await untilAborted(signal);
       while (!signal.aborted) await this.#connectAndReceive().catch((error: unknown) => this.#awaitRetry(error));
     } catch (error) {
       if (!signal.aborted) throw error;
