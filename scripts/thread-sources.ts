@@ -24,7 +24,14 @@ export function threadSources(): Plugin {
     const file = join(DIRECTORY, `${modules.size}.js`);
     // A thread may start threads itself.
     const plugins = [{ name: "thread-sources", transform }];
-    await build({ input: source, platform: "node", external: /^[^./]/, plugins, output: { file }, logLevel: "warn" });
+    await build({
+      input: source,
+      platform: "node",
+      external: /^[^./]/,
+      plugins,
+      output: { file, codeSplitting: false },
+      logLevel: "warn",
+    });
     return pathToFileURL(file).href;
   }
 

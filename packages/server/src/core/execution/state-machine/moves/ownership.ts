@@ -73,6 +73,7 @@ export class SlotOwnership {
   #slots: SlotState[] | undefined;
   #version = 0;
   #report: SlotReport | undefined;
+  #reportedSeeds: readonly [number, number] | undefined;
   #isDirty = false;
 
   constructor(
@@ -126,6 +127,11 @@ export class SlotOwnership {
   }
 
   get report(): SlotReport {
+    if (this.#slots === undefined && this.#reportedSeeds !== this.#firstSeeds()) {
+      // A shard gets its seeds when it leaves format level 1, and one replica may have been asked before that.
+      this.#reportedSeeds = this.#firstSeeds();
+      this.#report = undefined;
+    }
     this.#report ??= this.#describe();
     return this.#report;
   }
