@@ -41,7 +41,7 @@ export const adminHandlers = (sources: AdminSources): NodeHandlers<Caller> => ({
   ...latencyHandlers(sources),
   ...memoryHandlers(sources),
   ...operationsHandlers(sources),
-  ...recoverHandlers(sources.node),
+  ...recoverHandlers(sources),
   ...reshardHandlers(sources.node),
   ...sentinelHandlers(sources),
 });

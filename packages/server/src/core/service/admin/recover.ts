@@ -1,10 +1,26 @@
-import { latin1, SherdError } from "../../base/index.ts";
-import { bulk, err, type NodeHandlers, OK, type Reply } from "../../execution/commands/index.ts";
+import { latin1, latin1Bytes, SherdError } from "../../base/index.ts";
+import type { User } from "../../execution/acl/index.ts";
+import {
+  bulk,
+  type CommandSpec,
+  commandByName,
+  err,
+  errorReply,
+  findSubcommand,
+  type NodeHandlers,
+  OK,
+  type Reply,
+} from "../../execution/commands/index.ts";
 import type { NodeApi } from "../../node/index.ts";
 import { type ClusterMap, decodeMap } from "../../replication/cluster/index.ts";
 import { decodeFreeze, encodeSurvey } from "../../replication/recovery/index.ts";
+import type { AdminSources, Caller } from "./sources.ts";
 
 const USAGE = err("expected SURVEY, FREEZE order, APPLY map or CANCEL; use `sherd cluster recover`");
+const NEEDS_SETUSER = errorReply(
+  "NOPERM",
+  "A recovery reads and replaces the ACL users, so the user also needs +acl|setuser",
+);
 /** No step has a longer name. */
 const STEP_BYTES_MAX = 16;
 
@@ -33,7 +49,14 @@ function recover({ recovery }: NodeApi, [name, argument, ...rest]: readonly Uint
   return map === undefined ? USAGE : replyOf(recovery.apply(map));
 }
 
+/** The cluster map contains the users, and `+cluster` alone is a common rule for applications and for users that only read. */
+function mayChangeUsers(user: User | undefined): boolean {
+  const acl = commandByName(latin1Bytes("acl")) as CommandSpec;
+  return user?.commands.has(findSubcommand(acl, latin1Bytes("setuser")) as CommandSpec) === true;
+}
+
 /** The steps of `sherd cluster recover`. Each concerns only this node, so none needs a quorum. */
-export const recoverHandlers = (node: NodeApi): NodeHandlers<unknown> => ({
-  "cluster|recover": (args) => recover(node, args),
+export const recoverHandlers = ({ node, access }: AdminSources): NodeHandlers<Caller> => ({
+  "cluster|recover": (args, { user }) =>
+    mayChangeUsers(user ?? access.lastInitial) ? recover(node, args) : NEEDS_SETUSER,
 });

@@ -121,3 +121,32 @@ test("a node that shuts down does not wait for the users to load", () => {
   after(DRAIN_IDLE_MS);
   expect(client.closed).toBe(true);
 });
+
+/** The reply to an unknown step shows that the client has passed the permission checks. */
+const MAY_RECOVER = expect.stringMatching(/^-ERR expected SURVEY/) as string;
+
+test("a recovery needs no password if the last known users need none, unless the node knows no users", () => {
+  const { node, client, after } = justStarted();
+  after(LEADERLESS_HOLD_MS);
+  expect(client.ask("CLUSTER", "RECOVER", "step")).toEqual(MAY_RECOVER);
+  node.map = { ...node.map, nodes: new Map() };
+  expect(client.ask("CLUSTER", "RECOVER", "step")).toEqual(LOADING);
+});
+
+test("a client that needs a password cannot recover the cluster as the default user", () => {
+  const { client } = world();
+  client.connection.needsPassword = true;
+  expect(client.ask("RESET")).toBe("RESET");
+  expect(client.ask("CLUSTER", "RECOVER", "step")).toBe(NOT_IN);
+});
+
+test("only a user that may change users may recover the cluster", () => {
+  for (const [rules, reply] of [
+    ["+cluster", expect.stringMatching(/^-NOPERM .*setuser/)],
+    ["+cluster +acl|setuser", MAY_RECOVER],
+  ]) {
+    const { client, after } = justStarted(`on nopass ~* &* -@all ${rules}`);
+    after(LEADERLESS_HOLD_MS);
+    expect(client.ask("CLUSTER", "RECOVER", "step")).toEqual(reply);
+  }
+});

@@ -27,6 +27,13 @@ const FRAMES_TRANSACTION: ReadonlySet<string> = new Set(["multi", "exec", "disca
 const isRecoveryStep = (spec: CommandSpec | undefined, [first]: readonly Uint8Array[]): boolean =>
   spec?.name === "cluster" && first !== undefined && findSubcommand(spec, first)?.name === "cluster|recover";
 
+/**
+ * Without a quorum the users are never loaded, so the last known ones decide who may recover the cluster. A node that has
+ * joined and has no cluster map yet does not know them.
+ */
+const userForRecovery = (client: Client, { access, node }: SharedState): User | undefined =>
+  client.needsPassword || node.map.nodes.size === 0 ? undefined : access.lastInitial;
+
 /** Returns an error if the client may not run the command. An ACL denial also aborts the client's transaction. */
 export function refusalOf(
   client: Client,
@@ -34,8 +41,7 @@ export function refusalOf(
   spec: CommandSpec | undefined,
   args: readonly Uint8Array[],
 ): ErrorReply | undefined {
-  // Without a quorum the users are never loaded, so the last known ones decide who may recover the cluster.
-  const user = client.user ?? (isRecoveryStep(spec, args) ? shared.access.lastInitial : undefined);
+  const user = client.user ?? (isRecoveryStep(spec, args) ? userForRecovery(client, shared) : undefined);
   if (user === undefined) {
     if (spec !== undefined && isAlwaysAllowed(spec)) return undefined;
     if (!shared.access.mayBeOpen) return NOT_AUTHENTICATED;
