@@ -41,6 +41,8 @@ test("the command line reshards, rebalances and moves slots, and the cluster res
   await sherd("cluster rebalance --by bytes --wait");
   expect((await sherd("status")).match(/ (8[5-9]|9[0-4])\d KiB /g)).toHaveLength(2);
 
+  // With these values the next move takes most of a minute, so it cannot end before it is cancelled.
+  await Promise.all(TAGS.map((tag) => redis.rpush(`{${tag}}list`, ...Array.from({ length: 800 }, () => value))));
   await sherd("cluster move-slots 0-16383 --to 1 --rate 0.1");
   expect(await sherd("cluster reshard --shards 3", 1)).toContain("slots are still being moved");
   expect(await sherd("cluster reshard --cancel")).toContain("Cancelled.");
