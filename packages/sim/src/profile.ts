@@ -212,9 +212,9 @@ function drawTinyLimits(
 ): Pick<Sizes, "sessions" | "command" | "paging" | "clockCheckBytes" | "pageRowsMax" | "admission"> {
   return {
     sessions: {
-      // An evicted or expired session may still be in use, which is not acceptable in a run without faults.
+      // An evicted session may still be in use, which is not acceptable in a run without faults.
       sessionsMax: calm ? 100 : 2 + random.below(4),
-      idleMs: (calm ? 100 : 1) * random.between(300, 5_000),
+      idleMs: random.between(300, 5_000),
       repliesMax: 2 + random.below(20),
     },
     // Pages are read sequentially from a possibly slow engine while the shard's writes wait.
