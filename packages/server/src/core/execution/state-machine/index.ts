@@ -7,7 +7,7 @@
  * - The same entries give the same rows and replies on every replica. Applying uses no clock, no randomness and no
  *   setting. It asks the node only for the cluster's first assignment of slots, which never changes.
  * - A command is atomic. Its rows, its session, the key counts and the applied position change within one event of the
- *   node, so a flush holds all of it or nothing. At level 1 the unit is the whole entry.
+ *   node, so a flush holds all of it or nothing. At format level 1 the whole entry is atomic.
  * - An entry is applied by the rules of the format level that was in force before the entry.
  * - A command is charged for every row that it touches, so its cost does not depend on what is cached.
  * - A retried command, with the same session and sequence number, takes effect once.

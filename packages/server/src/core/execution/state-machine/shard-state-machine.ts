@@ -368,7 +368,7 @@ export class ShardStateMachine implements StateMachine {
     return this.#runner.run(this.#specOf(command.opcode, entry), command, entry.index, position);
   }
 
-  /** The watch may run reads, which change the shared context, so the context is restored afterwards. */
+  /** Serving blocked clients may run reads, which change the shared context, so it is restored afterwards. */
   #wakeBlockedClients(watch: KeyWatch, { opcode }: CommandView, replies: ReplySink | undefined): void {
     const { context } = this.#state;
     const { nowMs, level } = context;
@@ -378,7 +378,7 @@ export class ShardStateMachine implements StateMachine {
     context.level = level;
   }
 
-  /** Only the proposer counts, so that each expired key is counted once in the cluster. */
+  /** Only the replica that proposed the entry counts expired keys, so that each is counted once in the cluster. */
   #countExpired(replies: ReplySink | undefined): void {
     if (replies !== undefined) this.#state.statistics.expired += this.#state.context.expiredRemoved;
   }

@@ -55,7 +55,7 @@ export class Applier {
     return this.#queue.length > 0 && this.#queue.hasRecentMisses;
   }
 
-  /** The next command is a transaction between two of its time slices, or waits for thousands of rows. */
+  /** The next command is a transaction that is paused between time slices, or it waits for thousands of rows. */
   get isInLongCommand(): boolean {
     return this.#isInLongCommand && this.#queue.length > 0;
   }
@@ -116,7 +116,7 @@ export class Applier {
         mark("replica: applying waits for a flush");
         return false;
       }
-      // The flush wakes this replica when it begins.
+      // A pinned snapshot is waiting for a flush, which wakes this replica when it begins.
       if (this.#replica.pinnedSnapshots.awaitsFlush) return false;
       const entry = this.#queue.next();
       if (entry === undefined) return false;

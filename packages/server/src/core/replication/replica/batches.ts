@@ -32,12 +32,15 @@ export class EntryBatch implements ReplySink {
   readonly cumulativeBytes: number;
   /** The arrival time of the oldest request. */
   readonly arrivedMs: number;
-  /** The large write that this entry stages or runs. Only the entry that runs it has a request. */
+  /**
+   * A write that is split over several entries. This entry either stores a part of it or runs it. Only the entry that
+   * runs it has a request.
+   */
   readonly largeWrite: Rerouted | undefined;
   /** The position in the log. It is 0 until the Raft core has accepted the proposal. */
   index: Index = 0 as Index;
   term: Term = 0 as Term;
-  /** Counts the replies. It is set when the entry is applied. */
+  /** The per-slot load statistics, in which the replies are counted. It is set when the entry is applied. */
   load: SlotLoad | undefined = undefined;
   #isCompleted = false;
   /** How many requests have received their replies while the entry is being applied. */

@@ -6,9 +6,11 @@
  * - A write is acknowledged only after its entry has been applied here, and so after a quorum has it on disk.
  * - A request is rerouted only if it certainly has had no effect and will have none. An unknown outcome is reported as
  *   INDETERMINATE and is never retried.
- * - A read is served at or after the commit index of a moment after its arrival, at which no later leader can have
- *   replied to anyone. A ReadIndex round proves that, or the read's sender (`confirmsLeader`), or a `ReadLease`.
- * - The writes of one connection keep their order: nothing is proposed while a batch of an older term is in doubt.
+ * - A read is served only when the replica has applied up to its read index. That is the commit index at some moment
+ *   after the read arrived, when no newer leader can have replied to a client yet. The proof is a ReadIndex round, the
+ *   term of the follower that forwarded the read (`confirmsLeader`), or a `ReadLease`.
+ * - The writes of one connection keep their order: nothing is proposed while the outcome of a batch from an older term
+ *   is unknown.
  * - An expensive read waits for admission after its ReadIndex round, so the wait can only make its state newer.
  * - Entries are applied in order, command by command. A command runs when its rows are in memory.
  * - Once the Raft core has accepted a snapshot, no entry that the snapshot includes is applied.

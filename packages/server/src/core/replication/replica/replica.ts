@@ -44,7 +44,7 @@ export class Replica implements ReplicaView, StateEvents {
   term: Term = toTerm(0);
   /** See `ReplicaView.committed`. It is 0 until the index has changed in this process. */
   committed: Index = toIndex(0);
-  /** How often a leader other than the previous one has become known. */
+  /** The number of leader changes that this replica has seen. */
   leaderChanges = 0;
   /** A term has begun whose leader is not known yet. Some replica is campaigning, perhaps for a leadership transfer. */
   electing = false;
@@ -215,8 +215,8 @@ export class Replica implements ReplicaView, StateEvents {
   }
 
   onRole(role: Role, leader: ReplicaId, term: Term): void {
-    // A leader steps down on a new term even if it leads that term too, because the costs of its batches were estimated
-    // in the old term.
+    // A new term is handled as a loss of leadership even if this replica leads the new term too, because the costs of
+    // its batches were estimated in the old term.
     const lost = this.role === Role.leader && (role !== Role.leader || term !== this.term);
     if (role === Role.leader && (this.role !== Role.leader || lost)) this.lease.onElected();
     this.electing = leader === NO_REPLICA && (this.electing || term > this.term);

@@ -3,7 +3,7 @@
  *
  * Invariants
  * - Writes that arrive in order for a shard take effect in that order, whichever routes they take.
- * - A forwarded write takes effect once (`forward-out.ts`). An error that invites a retry means that the write had no
+ * - A forwarded write takes effect once (`forward-out.ts`). A retryable error means that the write had no
  *   effect.
  * - The requests that wait for a route are limited in number and size, and they fail when they have waited too long.
  *

@@ -63,7 +63,7 @@ type Route = "local" | "localStale" | "remote" | "session" | "return" | "fail" |
 const ROUTES: Readonly<Record<Kind, Readonly<Record<ReplicaRole, Route>>>> = {
   forwarded: { leader: "local", inDoubt: "return", follower: "return", unavailable: "return", absent: "return" },
   staleRead: { leader: "local", inDoubt: "localStale", follower: "localStale", unavailable: "fail", absent: "remote" },
-  // Writes in doubt may have to be sent again, and a new write must not overtake them.
+  // Writes whose outcome is unknown may have to be sent again, and a new write must not overtake them.
   write: { leader: "local", inDoubt: "wait", follower: "remote", unavailable: "fail", absent: "remote" },
   // The forwarded writes must have their replies before later writes go directly to the local leader.
   nextWrite: { leader: "wait", inDoubt: "session", follower: "session", unavailable: "session", absent: "session" },
@@ -73,8 +73,8 @@ const ROUTES: Readonly<Record<Kind, Readonly<Record<ReplicaRole, Route>>>> = {
 /**
  * Routes each request: to the local replica if it leads, to the leader's node, or back to a client that wants
  * redirections. Requests without a route wait in order. After LEADERLESS_HOLD_MS they fail with CLUSTERDOWN, which
- * promises that they had no effect. Requests for the coordinator, which runs those whose keys are in several shards,
- * have more time while they wait for room in its queue.
+ * promises that they had no effect. Cross-shard requests have a longer timeout while they wait for room in the
+ * coordinator's queue.
  */
 export class Router {
   readonly #dependencies: RoutingDependencies;
@@ -153,7 +153,8 @@ export class Router {
     const { hints, map, replicas } = this.#dependencies;
     for (const group of Array.from(this.#queues.keys())) {
       this.drain(group);
-      // The requests that a former leader returns may have used up their time while it worked on them.
+      // Do not time out requests just after the replica has stepped down. Those that it handed back may have used up
+      // their timeout while it was still the leader.
       const replica = replicas.get(group);
       if (replica !== undefined && this.#arrivals.nowMs() - replica.steppedDownMs < LEADER_CHANGE_MS) continue;
       const queue = this.#queues.get(group) ?? [];

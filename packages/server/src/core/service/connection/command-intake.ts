@@ -44,8 +44,8 @@ import { ExecRequest, Transactions, WatchRequest } from "./transactions/index.ts
 export const CONNECTION_INFLIGHT_MAX = 1_024;
 /**
  * The maximum number of commands in flight on all connections together, which is as many as the node may forward. A
- * connection may start a command if it has none in flight, or fewer than the unused part of this limit. So a few busy
- * clients cannot starve the others.
+ * connection may start a command if it has none in flight, or if the number that it has in flight is less than the
+ * capacity that remains. This keeps a few busy clients from starving the others.
  */
 export const CONNECTIONS_INFLIGHT_MAX = 8_192;
 

@@ -89,8 +89,8 @@ export class Connection extends Client implements ScheduledWork {
   }
 
   /**
-   * Admission control calls this when the held command may ask again. If the command cannot start now, a later run
-   * retries it.
+   * Admission control calls this when the waiting command may request admission again. If the command cannot start now,
+   * it is retried the next time the connection runs.
    */
   runTimeSlice(): boolean {
     this.#run();
@@ -179,7 +179,8 @@ export class Connection extends Client implements ScheduledWork {
     if (this.#sender.hasEscalated) this.#scheduleIteration();
     if (this.closed) return;
     if (!this.replies.complete(request)) {
-      // The reply waits for an earlier one, but the held command may have been waiting only for this request.
+      // The reply waits for an earlier one, but this request may have been all that kept the next command from
+      // starting.
       if (this.#intake.hasHeldCommand) this.#schedule();
       return;
     }
@@ -196,8 +197,8 @@ export class Connection extends Client implements ScheduledWork {
   }
 
   override onRetried(request: InFlightRequest): void {
-    // A read that is marked as overtaken needs nothing more: the reads after it were marked with it, and no command has
-    // started since.
+    // An `overtaken` read is already due to be repeated. So are the reads after it, which were marked at the same time,
+    // and no command has started since.
     if (this.closed || request.write || request.overtaken) return;
     this.replies.overtake(request);
     this.#schedule();

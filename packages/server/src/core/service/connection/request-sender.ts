@@ -58,9 +58,10 @@ export class RequestSender {
     const isOrdered = client.orderedPipelines ?? clusterSettingsOf(this.#node.map).orderedPipelines;
     if (this.#shared.pause.holds(request.write) || !this.#order.mayStart(request, isOrdered)) return false;
     if (request.write && !this.#dispatcher.admitWrite(request, client)) return false;
-    // A script may use keys of other shards, and is then escalated and run later by the coordinator. So that no later
-    // command overtakes it, such a script is exclusive: requests to other shards wait until it has completed. This is
-    // not needed if the client numbers its writes in its own session (`origin`), because it then keeps their order.
+    // A script may use keys of other shards, and is then escalated and run later by the coordinator. To keep later
+    // commands from overtaking it, such a script is exclusive: requests to other shards wait until it has completed.
+    // This is not needed if the client numbers its writes in its own session (`origin`), because it then keeps their
+    // order.
     if (request.script !== NO_SCRIPT && request.origin === undefined) {
       request.isExclusive = this.#dispatcher.mayLeaveShard(request.script);
     }
@@ -101,7 +102,7 @@ export class RequestSender {
     request.traced ||=
       request.tracked !== undefined && (request.script !== NO_SCRIPT || request.spec.hasUndeclaredKeys === true);
     if (!request.write || !tracker.options.isNoLoop) return;
-    // The coordinator keeps no order by the chain, but names it as the writer of the keys.
+    // The coordinator does not use the chain id for ordering. The id only identifies the writer, which NOLOOP needs.
     if (request.group === COORDINATOR) {
       if (this.#chain === NO_CHAIN) this.#chain = this.#dispatcher.nextChain();
       request.chain = this.#chain;

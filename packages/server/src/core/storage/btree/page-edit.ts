@@ -11,8 +11,8 @@ type Kind = "insert" | "remove" | "move" | "value" | "inner" | "bytes";
 
 /**
  * A small change that can be applied to a page in place, without copying the page. Most commands change only one entry
- * of a leaf and the counts above it. The edit does not copy its key, tail and value either: the caller must leave them
- * unchanged until the edit is applied, or call `keep`.
+ * of a leaf and the counts above it. The edit does not copy the entry's contents (key, tail and value) either: the
+ * caller must leave them unchanged until the edit is applied, or call `keep`.
  */
 export class PageEdit {
   readonly number: number;

@@ -3,8 +3,8 @@
  * from the storage engine (LevelDB) and flushes changes back to it. `types.ts` has the interface.
  *
  * Invariants
- * - Commands run only on rows in memory. `fetch` reads them from the engine. A look-up does so itself, blocking,
- *   only while its caller has asked for that with `waitForRows`.
+ * - Commands run only on rows in memory. `fetch` reads them from the engine. A lookup makes a blocking read from the
+ *   engine only if its caller has enabled that with `waitForRows`.
  * - A fetch never overwrites a newer row. Rows that change during an engine read stay in memory until it completes.
  * - The engine holds each keyspace as it was between two commands: its rows, system rows and applied index are written
  *   in one batch. At format level 1 that is always between two log entries. From level 2 on it can be inside an entry,

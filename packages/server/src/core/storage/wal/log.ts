@@ -60,7 +60,7 @@ const LOG_KEPT_BYTES_MAX = 1024 * MIB;
  */
 const LOG_SEAL_IDLE_MS = 1_000;
 /**
- * A WAL that takes longer than this to write LOG_QUIET_SEGMENT_SHARE of a segment counts as quiet, and frees unneeded
+ * The WAL is quiet if it writes less than LOG_QUIET_SEGMENT_SHARE of a segment in this time. A quiet WAL frees unneeded
  * disk space.
  */
 const LOG_QUIET_MS = 30_000;
@@ -89,7 +89,10 @@ export function openLog(
   const log: WriteAheadLog = new WriteAheadLog(env, disk, options, handler, () => ready(log));
 }
 
-/** The most time that one tick counts, so that a pause of the whole process is not blamed on the disk. */
+/**
+ * The maximum time that one tick adds to a write's measured duration, so that a pause of the whole process is not
+ * blamed on the disk.
+ */
 const TICK_MS_COUNTED_MAX = 2 * TICK_MS;
 
 class WriteAheadLog implements Log {

@@ -20,7 +20,7 @@ export class InPlaceEditor extends CollectionReader {
    */
   begin(context: CommandContext, slot: Slot, key: Uint8Array): boolean {
     if (context.editRow === undefined || !this.find(context, slot, key)) return false;
-    // An id from format level 2 may be shared by several collections. Only the slow path repairs that
+    // A value id from format level 2 may be shared by several collections. Only the slow path repairs that
     // (`btree/value-id.ts`).
     if (hasLegacyId(this.head) && context.level >= LEVEL_3) return false;
     this.#slot = slot;
