@@ -82,7 +82,7 @@ export const moveBugs: readonly Bug[] = [
     what: "a flush or a swap at the destination does not end an import, so the handover succeeds without some rows",
     make: () => patched(SlotOwnership, () => ({ cancelImport() {} })),
     ...MOVES,
-    foundBySeed: 4n,
+    foundBySeed: 8n,
   },
   {
     name: "move-reorders-pipeline",
