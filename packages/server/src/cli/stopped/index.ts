@@ -1,7 +1,7 @@
 /**
  * stopped: the source of `sherd export --data`, which reads the data directories of stopped nodes. For each shard it takes
- * the most advanced replica, applies that replica's whole log, and then ends prepared batches and assigns slots by the rules
- * of a recovery. The result is what `sherd cluster recover` would keep if only these nodes had survived.
+ * the most advanced replica, applies that replica's whole log, and then ends prepared batches and assigns slots as
+ * `sherd cluster recover` does. The result is the data that a recovery would keep if only these nodes had survived.
  *
  * Invariants
  * - Nothing in a data directory is created, changed or deleted. The log is applied to a scratch store, which links to the

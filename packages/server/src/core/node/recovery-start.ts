@@ -27,7 +27,7 @@ import type { NodeOptions } from "./options.ts";
 type Options = Pick<NodeOptions, "self" | "map" | "log" | "store">;
 
 /**
- * Makes this node's chosen replicas the only voters of their groups, and creates those of the groups that start anew. Both
+ * Makes this node's chosen replicas the only voters of their groups, and adds its replicas of recreated groups. Both
  * are repeated after a crash. `done` gets the state of the log for every group. The replicas that the map has removed must
  * have been deleted.
  */

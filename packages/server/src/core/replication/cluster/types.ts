@@ -161,7 +161,7 @@ export interface Recovery {
   readonly lost: readonly NodeId[];
   /** The surviving replicas that become the only voters of their groups. */
   readonly forced: readonly ReplicaId[];
-  /** The first replicas of the groups that start anew. */
+  /** The first replicas of the groups that are recreated. */
   readonly recreated: readonly ReplicaId[];
   /** Nodes refuse clients until the coordinator has made the shards agree. */
   readonly isRunning: boolean;

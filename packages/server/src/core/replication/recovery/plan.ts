@@ -145,7 +145,7 @@ export function planRecovery(
   const placer = new Placer(base, surveys, lost);
   for (const { group } of placementsOf(base)) {
     const fate = groups.find((one) => one.group === group);
-    // The meta group always starts anew, so that the new map is its state whatever its replicas had.
+    // The meta group is always recreated, so that the new map is its state whatever its replicas had.
     if (group === META_GROUP || fate?.survivor === undefined) placer.recreate(group);
     else if (fate.kind === "forced") placer.force(fate.survivor);
   }

@@ -1,7 +1,7 @@
 /**
  * Positions as the scores of a sorted set, in Redis' encoding. The map is a grid of 2^26 columns and rows. A score
- * interleaves the bits of the column (odd bits) and of the row (even bits), so each cell of a coarser grid is one range
- * of scores.
+ * interleaves the bits of the column (odd bits) and of the row (even bits), so each cell of a coarser grid is one
+ * contiguous score range.
  */
 
 /** In degrees. */
