@@ -60,6 +60,33 @@ test("BITCOUNT, BITPOS, BITOP", () => {
   ]);
 });
 
+test.each<[string, (first: number, others: number[]) => boolean]>([
+  ["diff", (first, others) => first === 1 && !others.includes(1)],
+  ["diff1", (first, others) => first === 0 && others.includes(1)],
+  ["andor", (first, others) => first === 1 && others.includes(1)],
+  ["one", (first, others) => others.reduce((sum, bit) => sum + bit, first) === 1],
+])("BITOP %s decides each bit by its definition, and needs level 3", (name, isSet) => {
+  const strings = fc.array(fc.uint8Array({ maxLength: 40, size: "max" }), { minLength: 2, maxLength: 4 });
+  fc.assert(
+    fc.property(strings, (sources) => {
+      const rows = new Rows();
+      for (const [at, bytes] of sources.entries()) rows.run("set", `k${at}`, bytes);
+      const expected = new Uint8Array(Math.max(...sources.map(({ length }) => length)));
+      for (let bit = 0; bit < expected.length * 8; bit += 1) {
+        const [first = 0, ...others] = sources.map((bytes) => ((bytes[bit >> 3] ?? 0) >> (bit & 7)) & 1);
+        if (isSet(first, others)) expected[bit >> 3] = (expected[bit >> 3] as number) | (1 << (bit & 7));
+      }
+      expect(rows.ask(`bitop ${name} d ${sources.map((_, at) => `k${at}`).join(" ")}`)).toBe(String(expected.length));
+      expect([...(rows.rows.get("d")?.payload ?? [])]).toEqual([...expected]);
+    }),
+    { numRuns: 30 },
+  );
+  const rows = new Rows();
+  expect(rows.ask(`bitop ${name} d k`)).toMatch(name === "one" ? /^0$/ : /at least two source keys/);
+  rows.level = LEVEL_2;
+  expect(rows.ask(`bitop ${name} d k k`)).toBe("(error) ERR syntax error");
+});
+
 test("BITFIELD: several operations run atomically, each with its own reply", () => {
   expectAll([
     ["bitfield k set i5 100 7 get u4 0", "[0 0]"],

@@ -1,4 +1,12 @@
-import { BITOP_BYTES_MAX, EMPTY_BYTES, LEVEL_3, type Slot, STRING_BYTES_MAX } from "../../base/index.ts";
+import {
+  BITOP_BYTES_MAX,
+  EMPTY_BYTES,
+  LEVEL_1,
+  LEVEL_2,
+  LEVEL_3,
+  type Slot,
+  STRING_BYTES_MAX,
+} from "../../base/index.ts";
 import type { Extent } from "../../storage/btree/index.ts";
 import { type Row, RowKind } from "../../storage/store/index.ts";
 import { RETURNS_VIEW } from "./costs.ts";
@@ -107,7 +115,7 @@ interface Operation {
   byte(into: number, source: number): number;
 }
 
-const OPERATIONS: Readonly<Record<string, Operation>> = {
+const OPERATIONS = {
   and: {
     words(into, source) {
       for (let i = 0; i < source.length; i += 4) {
@@ -147,8 +155,14 @@ const OPERATIONS: Readonly<Record<string, Operation>> = {
     },
     byte: (_into, source) => ~source,
   },
-};
-const { and: AND, not: NOT } = OPERATIONS;
+  andNot: {
+    words(into, source) {
+      for (let i = 0; i < source.length; i += 1) into[i] = (into[i] as number) & ~(source[i] as number);
+    },
+    byte: (into, source) => into & ~source,
+  },
+} satisfies Record<string, Operation>;
+const { and: AND, or: OR, xor: XOR, not: NOT, andNot: AND_NOT } = OPERATIONS;
 
 /** Combines `source` into the start of `into`, which must be aligned to 4 bytes and at least as long. */
 function apply(operation: Operation, into: Uint8Array, source: Uint8Array): void {
@@ -174,18 +188,83 @@ function applyExtents(operation: Operation, into: Uint8Array, extents: readonly 
   if (operation === AND) into.fill(0, end);
 }
 
-const operationOf = (name: Uint8Array): Operation | undefined =>
-  Object.hasOwn(OPERATIONS, word(name)) ? OPERATIONS[word(name)] : undefined;
+type Source = readonly Extent[];
 
-function checkOperation(args: readonly Uint8Array[]): Reply | undefined {
-  const operation = operationOf(args[0] as Uint8Array);
-  if (operation === undefined) return SYNTAX_ERROR;
-  return operation === NOT && args.length !== 3 ? NOT_OF_ONE : undefined;
+/** What BITOP does for one name. `fill` computes the result in `into`, which is zeroed and as long as any source. */
+interface Combination {
+  readonly level: number;
+  readonly sourcesMin: 1 | 2;
+  readonly costPerByte: number;
+  fill(into: Uint8Array, first: Source, others: readonly Source[]): void;
+}
+
+/** Copies the first source, and combines the others into it. */
+function fold(operation: Operation, into: Uint8Array, first: Source, others: readonly Source[]): void {
+  for (const { offset, bytes } of first) into.set(bytes, offset);
+  if (operation === NOT) apply(operation, into, into);
+  for (const source of others) applyExtents(operation, into, source);
+}
+
+const folding = (operation: Operation): Combination => ({
+  level: LEVEL_1,
+  sourcesMin: 1,
+  costPerByte: 1,
+  fill: (into, first, others) => fold(operation, into, first, others),
+});
+
+/** Combines the first source into the union of the others. */
+const withUnion = (operation: Operation): Combination => ({
+  level: LEVEL_3,
+  sourcesMin: 2,
+  costPerByte: 1,
+  fill(into, first, others) {
+    fold(OR, into, [], others);
+    applyExtents(operation, into, first);
+  },
+});
+
+/** Keeps the bits that exactly one source has. */
+function fillUnique(into: Uint8Array, first: Source, others: readonly Source[]): void {
+  const seen = new Uint8Array(into.length);
+  for (const { offset, bytes } of [first, ...others].flat()) {
+    for (let i = 0, at = offset; i < bytes.length; i += 1, at += 1) {
+      const bits = bytes[i] as number;
+      const earlier = seen[at] as number;
+      into[at] = ((into[at] as number) & ~bits) | (bits & ~earlier);
+      seen[at] = earlier | bits;
+    }
+  }
+}
+
+const COMBINATIONS: ReadonlyMap<string, Combination> = new Map<string, Combination>([
+  ["and", folding(AND)],
+  ["or", folding(OR)],
+  ["xor", folding(XOR)],
+  ["not", folding(NOT)],
+  ["diff", { ...folding(AND_NOT), level: LEVEL_3, sourcesMin: 2 }],
+  ["diff1", withUnion(AND_NOT)],
+  ["andor", withUnion(AND)],
+  // It handles single bytes, where the others handle four at a time.
+  ["one", { level: LEVEL_3, sourcesMin: 1, costPerByte: 4, fill: fillUnique }],
+]);
+
+function combinationOf(name: Uint8Array, level: number): Combination | undefined {
+  const combination = COMBINATIONS.get(word(name));
+  return combination !== undefined && combination.level <= level ? combination : undefined;
+}
+
+function checkOperation(args: readonly Uint8Array[], level: number): Reply | undefined {
+  const combination = combinationOf(args[0] as Uint8Array, level);
+  if (combination === undefined) return SYNTAX_ERROR;
+  const [name, sources] = [word(args[0] as Uint8Array), args.length - 2];
+  if (sources < combination.sourcesMin)
+    return err(`BITOP ${name.toUpperCase()} must be called with at least two source keys.`);
+  return name === "not" && sources !== 1 ? NOT_OF_ONE : undefined;
 }
 
 function combine(context: CommandContext, slot: Slot, args: readonly Uint8Array[]): Answer {
-  const operation = operationOf(args[0] as Uint8Array);
-  if (operation === undefined) return SYNTAX_ERROR;
+  const combination = combinationOf(args[0] as Uint8Array, context.level);
+  if (combination === undefined) return SYNTAX_ERROR;
   const key = args[1] as Uint8Array;
   let resident = context.head(slot, key) !== undefined;
   const rows: (Row | null)[] = [];
@@ -202,7 +281,7 @@ function combine(context: CommandContext, slot: Slot, args: readonly Uint8Array[
     if (sum > BITOP_BYTES_MAX && context.level < LEVEL_3) return SOURCES_TOO_LONG;
     longest = Math.max(longest, stringLength(row));
   }
-  if (!resident || !context.charge(sum)) return NOT_RESIDENT;
+  if (!resident || !context.charge(sum * combination.costPerByte)) return NOT_RESIDENT;
   const sources = rows.map((row, at) => extentsOf(context, slot, args[at + 2] as Uint8Array, row));
   if (!sources.every((source) => source !== undefined)) return NOT_RESIDENT;
   if (longest === 0) {
@@ -210,9 +289,7 @@ function combine(context: CommandContext, slot: Slot, args: readonly Uint8Array[
     return ZERO;
   }
   const payload = new Uint8Array(longest);
-  for (const { offset, bytes } of sources[0] as Extent[]) payload.set(bytes, offset);
-  if (operation === NOT) apply(operation, payload, payload);
-  for (let i = 1; i < sources.length; i += 1) applyExtents(operation, payload, sources[i] as Extent[]);
+  combination.fill(payload, sources[0] as Source, sources.slice(1));
   putString(context, slot, key, payload, 0);
   return integer(longest);
 }
@@ -263,7 +340,7 @@ export const bitmapCommands: readonly CommandSpec[] = defineCommands("bitmap", [
   },
   {
     name: "bitop",
-    syntax: "BITOP <AND | OR | XOR | NOT> destination key [key ...]",
+    syntax: "BITOP <AND | OR | XOR | NOT | DIFF | DIFF1 | ANDOR | ONE> destination key [key ...]",
     summary: "Stores the result of a bitwise operation on strings and returns its length in bytes.",
     since: "2.6.0",
     complexity: "O(N) for N bytes in all strings",
@@ -276,7 +353,8 @@ export const bitmapCommands: readonly CommandSpec[] = defineCommands("bitmap", [
     replies: ["integer"],
     events: stores("set"),
     cost: { values: { first: 3, last: -1, step: 1 } },
-    check: checkOperation,
+    check: (args) => checkOperation(args, LEVEL_3),
+    checkBelowLevel3: (args) => checkOperation(args, LEVEL_2),
     run: combine,
   },
 ]);
