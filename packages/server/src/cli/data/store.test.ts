@@ -42,6 +42,33 @@ test("an unavailable store is announced once, and fails all requests after the t
   await expect(store.call(key, ["PING"])).rejects.toThrow(failure);
 });
 
+test("another database opens although the first node has failed and the others give no slot map at first", async () => {
+  let refusals = 0;
+  const answer = ([name = ""]: readonly string[]): string => {
+    if (name === "HELLO") return array(...["sherd_version", "0.3.0"].map(bulk));
+    if (name !== "CLUSTER") return OK;
+    refusals -= 1;
+    return refusals >= 0 ? "-LOADING not yet\r\n" : slotsReply([0, 16_383, leader.port]);
+  };
+  const [first, leader]: [FakeServer, FakeServer] = [await FakeServer.start(answer), await FakeServer.start(answer)];
+  onTestFinished(() => leader.stop());
+  const store = await Store.open(
+    { host: "127.0.0.1", port: first.port },
+    { timeoutMs: 9_000, notify: () => undefined },
+  );
+  onTestFinished(() => store.destroy());
+  await first.stop();
+  refusals = 2;
+  const key = Buffer.from("k");
+  expect(await (await store.openDatabase(3)).call(key, ["SET", key, "v"])).toBe("OK");
+  expect(leader.commands).toEqual(expect.arrayContaining(["SELECT 3", "SET k v"]));
+});
+
+test("a database that the server refuses is reported without retries", async () => {
+  const store = await open((name) => (name === "SELECT" ? "-ERR DB index is out of range\r\n" : undefined));
+  await expect(store.openDatabase(16)).rejects.toThrow("database 16 cannot be selected");
+});
+
 // The cases run concurrently, because each waits for the TLS probe that follows a failed connection.
 test.concurrent.for<[string, string, RegExp]>([
   ["SELECT", "ERR DB index is out of range", /^SHERD_CONFIG_INVALID: .* database 16 cannot be selected: ERR DB index/],

@@ -46,13 +46,13 @@ export class Store {
   readonly #dependents: Set<{ destroy(): void }> = new Set();
   #isDestroyed = false;
 
-  private constructor(address: RespAddress, topology: Topology, retrier: Retrier) {
+  private constructor(address: RespAddress, topology: Topology, retrier: Retrier, otherSeeds: readonly Address[] = []) {
     this.address = address;
     this.name = addressName(address);
     this.topology = topology;
     this.#retrier = retrier;
     this.#connections = new ClusterConnections({
-      seeds: [address],
+      seeds: [address, ...otherSeeds],
       connection: { ...connectionOptions(address), inflightMax: COMMANDS_MAX },
       commandsMax: COMMANDS_MAX,
       retryMsMax: QUIET_RETRY_MS,
@@ -60,22 +60,24 @@ export class Store {
   }
 
   /** Rejects as `openTarget` does, and if a Redis Cluster has a master that is unreachable from here. */
-  static open(address: RespAddress, options: RetryOptions): Promise<Store> {
-    return Store.#open(address, new Retrier(addressName(address), options));
-  }
-
-  static async #open(address: RespAddress, retrier: Retrier): Promise<Store> {
+  static async open(address: RespAddress, options: RetryOptions): Promise<Store> {
+    const retrier = new Retrier(addressName(address), options);
     const topology = await topologyOf(address, retrier);
     if (address.isOnlyRoute === true && topology.kind === "sherd") return new Store(address, topology, retrier);
     const unreachable = await firstUnreachable(topology.slots, address);
     if (unreachable !== undefined && topology.kind === "cluster") throw unreachable;
     const store = new Store(address, topology, retrier);
+    // A sherd node forwards commands, so one reachable address is enough. That is slower, and the node must stay up.
+    if (unreachable === undefined && topology.kind !== "single") await store.#startRouting();
+    return store;
+  }
+
+  /** Fetches the slot map, which a busy node may not send in time. Destroys the store if that fails. */
+  async #startRouting(): Promise<void> {
     try {
-      // A sherd node forwards commands, so one reachable address is enough. That is slower, and the node must stay up.
-      if (unreachable === undefined && topology.kind !== "single") await store.#connections.refresh();
-      return store;
+      await this.retry(() => (this.#isDestroyed ? Promise.resolve() : this.#connections.refresh()));
     } catch (error) {
-      store.destroy();
+      this.destroy();
       throw error;
     }
   }
@@ -89,8 +91,14 @@ export class Store {
     return this.#connections.routing;
   }
 
+  /** Unlike `open`, it runs in the middle of a transfer, so it waits during an outage and may use any known node. */
   async openDatabase(database: number): Promise<Store> {
-    return this.#adopt(await Store.#open({ ...this.address, database }, this.#retrier));
+    const address = { ...this.address, database };
+    if (database !== this.database) await mustNotRefuse(address);
+    const leaders = leadersOf(this.#connections.ranges);
+    const store = this.#adopt(new Store(address, this.topology, this.#retrier, leaders));
+    if (this.isRouting) await store.#startRouting();
+    return store;
   }
 
   /** Sends an idempotent command to the leader of the key's slot. `onSend` is called for each attempt. */
@@ -169,6 +177,15 @@ export class Store {
 }
 
 const connectionOptions = ({ tls, database, credentials }: RespAddress) => ({ tls, database, ...credentials });
+
+/** Reports a refused SELECT at once. An unreachable server is left to the retries of the requests that follow. */
+async function mustNotRefuse(address: RespAddress): Promise<void> {
+  try {
+    (await openConnection(address)).destroy();
+  } catch (error) {
+    if (!(error instanceof SherdError && error.code === "SHERD_UNREACHABLE")) throw error;
+  }
+}
 
 /** Asks the server what it is. A cluster must announce a leader for every slot, or keys would be missed silently. */
 async function topologyOf(address: RespAddress, retrier: Retrier): Promise<Topology> {
