@@ -33,6 +33,10 @@ test.each([
   ["xgroup setid k g 5-0", "0: xgroup setid k g 5-0"],
   ["replconf getack *", "nothing"],
   ["json.set k $ 1", "sherd has no command JSON.SET"],
+  ["bitop nand d a b", "sherd refuses BITOP: syntax error"],
+  ["bitop diff d a b", "0: bitop diff d a b"],
+  ["move k 16", "sherd refuses MOVE: DB index is out of range"],
+  ["swapdb 0 16", "sherd refuses SWAPDB: DB index is out of range"],
   ["select 16; incr k", "only databases 0 to 15 are supported"],
 ])("%s", async (lines, expected) => {
   expect(await translated(lines)).toBe(expected);
@@ -56,6 +60,10 @@ test("a master of a cluster flushes only its slots, and may not receive others",
   const scope: Scope = { only: undefined, slots: [[0, 9]] };
   expect(await translated("flushall", scope)).toBe("flush");
   await expect(translated("restore-asking k 0 x", scope)).rejects.toThrow(/Slots of the source cluster have moved/);
+});
+
+test("a key beyond the limit is unsupported", async () => {
+  expect(await translated(`mset a 1 ${"k".repeat(16_385)} 2`)).toBe("a key is longer than 16 KiB");
 });
 
 test("a held time is released to itself, and a far one is left alone", () => {

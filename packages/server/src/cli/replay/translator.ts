@@ -4,6 +4,7 @@ import type { LoggedCommand } from "../rdb/index.ts";
 import type { TtlHolder } from "./held-ttls.ts";
 import { keyword, rewrite, Unsupported } from "./rewrite.ts";
 import { databaseIn, type Scope } from "./scope.ts";
+import { mustBeValid } from "./validate.ts";
 
 /** What the target must do for one command of the source. */
 export type Action =
@@ -44,7 +45,7 @@ export class Translator {
     };
     try {
       const action = this.#translate(keyword(words[0]), words);
-      return action instanceof Promise ? action.catch(refuse) : action;
+      return action instanceof Promise ? action.then(validated).catch(refuse) : validated(action);
     } catch (error) {
       return refuse(error);
     }
@@ -84,6 +85,11 @@ export class Translator {
     const command = [database === undefined ? "flushall" : "flushdb"];
     return { kind: "command", database: database ?? 0, command, isDeletion: false };
   }
+}
+
+function validated(action: Action): Action {
+  if (action.kind === "command") mustBeValid(action.command);
+  return action;
 }
 
 export const slotsMove = (): SherdError =>
