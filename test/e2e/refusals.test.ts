@@ -2,8 +2,11 @@ import { spawnSync } from "node:child_process";
 import { randomBytes } from "node:crypto";
 import {
   chmodSync,
+  closeSync,
+  existsSync,
   mkdirSync,
   mkdtempSync,
+  openSync,
   readdirSync,
   readFileSync,
   renameSync,
@@ -225,4 +228,15 @@ test("an oversized key or value gets a clear error and nothing else; the largest
   const back = (await connections.call(bytes("k"), ["GET", "k"])) as Uint8Array;
   expect(back.length).toBe(largest.length);
   expect(Buffer.compare(back, largest)).toBe(0);
+});
+
+test.runIf(existsSync("/dev/full"))("a full disk under standard output is an error with exit code 2", () => {
+  const full = openSync("/dev/full", "w");
+  onTestFinished(() => closeSync(full));
+  const { status, stderr } = spawnSync(process.execPath, [CLI, "plan", "--nodes", "a=127.0.0.1", "--replicas", "1"], {
+    stdio: ["ignore", full, "pipe"],
+    encoding: "utf8",
+  });
+  expect(stderr).toMatch(/^Standard output cannot be written: ENOSPC.*\n$/);
+  expect(status).toBe(2);
 });

@@ -45,10 +45,11 @@ async function main(argv: readonly string[]): Promise<void> {
 }
 
 process.stdout.on("error", (error: NodeJS.ErrnoException) => {
-  if (error.code !== "EPIPE") throw error;
+  // EPIPE means that the reader has closed the pipe, as in `sherd status | head`, which needs no message.
+  if (error.code !== "EPIPE") process.stderr.write(`Standard output cannot be written: ${error.message}.\n`);
   const [first = "", second = "-"] = process.argv.slice(2);
   const serves = ["start", "node"].includes(first) || (first === "machine" && second.startsWith("-"));
-  // The reader has closed the pipe, as in `sherd status | head`. Servers keep running, and other commands exit.
+  // Servers keep running without their output, and other commands exit.
   if (!serves) process.exit(EXIT.error);
 });
 
