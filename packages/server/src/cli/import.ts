@@ -36,6 +36,7 @@ async function importFile(file: string, options: ImportOptions): Promise<ExitCod
   try {
     if (await data.namingFile(file, async () => rdb.isAppendOnlyDirectory(file)))
       return await importRedis(job, await rdb.openAppendOnlyDirectory(file));
+    process.stderr.write(rdb.warningAboutPart(file));
     await data.backups.checkChecksum(file);
     const input = await data.openInput(file);
     if (rdb.isRedisFile(input)) return await importRedis(job, await rdb.openRedisFile(input));

@@ -36,7 +36,10 @@ export function addMigrationOptions(command: Command): Command {
     ]);
   return command
     .addOption(
-      mode("follow", "copy a Redis or Valkey into an empty target, and keep applying its writes until stopped"),
+      mode(
+        "follow",
+        "copy a Redis or Valkey into an empty target, and keep applying its writes until stopped; the default --timeout is then a day",
+      ),
     )
     .addOption(mode("finish", "end --follow: apply the last writes, and make the target ready for clients"))
     .addOption(mode("verify", "only compare all keys of both sides; exit code 1 if they differ"))

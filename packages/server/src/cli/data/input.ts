@@ -30,6 +30,12 @@ export async function openInput(path: string): Promise<Input> {
     return method === undefined ? raw : peek(decompressed(raw.bytes, method, name));
   };
   let first: Peeked | undefined = await start();
+  const archive = archiveOf(first.head);
+  if (archive !== undefined) {
+    // Leaving the loop closes the input.
+    for await (const _ of first.bytes) break;
+    throw new SherdError("SHERD_EXPORT_FILE", `${name} is a ${archive} archive. Unpack it, and import its contents.`);
+  }
   return {
     name,
     isRepeatable: path !== STANDARD && statSync(path).isFile(),
@@ -40,6 +46,14 @@ export async function openInput(path: string): Promise<Input> {
       yield* bytes;
     },
   };
+}
+
+/** Recognizes an archive if the head is long enough, which it is unless a pipe delivers very small pieces. */
+function archiveOf(head: Buffer): "tar" | "zip" | undefined {
+  if (head.toString("hex", 0, 4) === "504b0304") return "zip";
+  const isTar = /^7573746172(00|20)$/.test(head.toString("hex", 257, 263));
+  // A value in an export or a file of Redis may have tar's magic bytes at the same offset.
+  return isTar && !/^(REDIS\d|VALKEY\d|\*\d|#TS:|\{)/.test(head.toString("latin1", 0, 8)) ? "tar" : undefined;
 }
 
 interface Peeked {

@@ -18,6 +18,7 @@ export {
   openAppendOnlyDirectory,
   openRedisFile,
   type RedisInput,
+  warningAboutPart,
 } from "./redis-input.ts";
 export { ValueCollector } from "./to-value.ts";
 export { rdbFormat } from "./write-rdb.ts";

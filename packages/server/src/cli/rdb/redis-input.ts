@@ -1,16 +1,18 @@
 import { randomUUID } from "node:crypto";
-import { createReadStream, readdirSync, readFileSync, statSync } from "node:fs";
+import { createReadStream, existsSync, readdirSync, readFileSync, statSync } from "node:fs";
 import { open, unlink } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { basename, dirname, join } from "node:path";
 import { SherdError } from "../../core/base/index.ts";
 import { isRdb } from "../../core/rdb/index.ts";
-import { fileError, type Input, namingFile, STANDARD } from "../data/index.ts";
+import { dataPaths } from "../../daemon/identity.ts";
+import { backups, fileError, type Input, namingFile, STANDARD } from "../data/index.ts";
 
 const READ_BYTES = 256 * 1024;
 const MANIFEST = ".manifest";
 /** Redis has the same limit. */
 const MANIFEST_BYTES_MAX = 1024 * 1024;
+const CANDIDATES_MAX = 5;
 
 /** An RDB file, commands, or an RDB file followed by commands. It can be read several times. */
 export interface RedisInput {
@@ -68,10 +70,29 @@ export function openAppendOnlyDirectory(path: string): Promise<RedisInput> {
 function manifestIn(directory: string): string {
   const names = readdirSync(directory).filter((name) => name.endsWith(MANIFEST) && !name.startsWith("temp-"));
   if (names.length === 1) return join(directory, names[0] as string);
-  const found = names.length === 0 ? "has no manifest" : `has several manifests (${names.join(", ")})`;
-  const detail = `The directory ${directory} ${found}. Name a file, or the append-only directory of a Redis.`;
+  const detail =
+    names.length === 0
+      ? `${directory} is a directory, but not the append-only directory of a Redis. ${adviceFor(directory)}`
+      : `The directory ${directory} has several manifests (${names.join(", ")}). Name one of them.`;
   throw new SherdError("SHERD_EXPORT_FILE", detail);
 }
+
+/** Names what the user has probably meant. The import does not choose, because the candidates have different data. */
+function adviceFor(directory: string): string {
+  if (existsSync(dataPaths(directory).identity))
+    return `It has the data of a node, which \`sherd export --data ${directory}\` reads.`;
+  const newest = backups.backupsIn(directory).at(-1);
+  if (newest !== undefined) return `Name one of its backups. The newest is ${newest}.`;
+  const ofRedis = readdirSync(directory).filter((name) => /^appendonlydir$|\.(rdb|aof)$/.test(name));
+  const paths = ofRedis.toSorted().map((name) => join(directory, name));
+  return paths.length === 0 ? "Name a file." : `Name ${paths.slice(0, CANDIDATES_MAX).join(" or ")}.`;
+}
+
+/** Returns a warning if the name is that of one file of an append-only directory, and otherwise an empty string. */
+export const warningAboutPart = (path: string): string =>
+  /\.\d+\.(base\.(rdb|aof)|incr\.aof)$/.test(path)
+    ? `${path} is only one part of an append-only directory. To import all parts, name the directory.\n`
+    : "";
 
 /** A line is `file NAME seq NUMBER type T`, where T is `b` for base, `i` for incremental, or `h` for obsolete. */
 function filesOf(manifest: string): string[] {
@@ -80,7 +101,9 @@ function filesOf(manifest: string): string[] {
   };
   if (statSync(manifest).size > MANIFEST_BYTES_MAX) fail("it is too large for a manifest");
   const files: string[] = [];
-  for (const [index, line] of readFileSync(manifest, "latin1").split("\n").entries()) {
+  for (const [index, line] of readFileSync(manifest, "latin1")
+    .split(/\r\n?|\n/)
+    .entries()) {
     if (/^\s*(#|$)/.test(line)) continue;
     const words = (line.match(/"(?:\\.|[^"\\])*"|\S+/g) ?? []).map(unquoted);
     const valueOf = (name: string): string => words.find((_, at) => at % 2 === 1 && words[at - 1] === name) ?? "";

@@ -31,7 +31,10 @@ export const rdbFormat =
     const sink = new RdbSink(file, write, snapshotAtMs);
     await fill(sink);
     const { keys, leftOut } = sink;
-    if (!leftOut.isEmpty) throw new SherdError("SHERD_RDB_INCOMPLETE", describeLeftOut(leftOut, "cannot be written"));
+    if (!leftOut.isEmpty) {
+      const detail = `${describeLeftOut(leftOut, "The file would lack").trimEnd()}.`;
+      throw new SherdError("SHERD_RDB_INCOMPLETE", detail);
+    }
     for (const bytes of file.finish()) await write(bytes);
     return { keys, leftOut };
   };

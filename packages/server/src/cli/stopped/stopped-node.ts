@@ -1,4 +1,4 @@
-import { copyFileSync, existsSync, mkdtempSync, readdirSync, rmSync, symlinkSync } from "node:fs";
+import { copyFileSync, existsSync, mkdtempSync, readdirSync, rmSync, statSync, symlinkSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { MEMORY_BUDGET_BYTES_MIN, META_GROUP, memoryBudget, SherdError } from "../../core/base/index.ts";
@@ -61,12 +61,19 @@ export class StoppedNode {
   static async open(directory: string, cleanups: (() => Promise<void> | void)[]): Promise<StoppedNode> {
     const path = resolve(directory);
     if (!existsSync(dataPaths(path).identity)) {
-      const detail = `${directory} is not the data directory of a node: pass one such as ${join(directory, "node-1")}.`;
+      const names = statSync(path, { throwIfNoEntry: false })?.isDirectory() === true ? readdirSync(path) : [];
+      const node = names.find((name) => existsSync(dataPaths(join(path, name)).identity));
+      const advice = node === undefined ? "" : `: pass one such as ${join(directory, node)}`;
+      const detail = `${directory} is not the data directory of a node${advice}.`;
       throw new SherdError("SHERD_CONFIG_INVALID", detail);
     }
     // Taking the lock would change the directory, which may also be mounted read-only.
     const holder = await usingDirectory(path, () => lockHolder(path));
-    if (holder !== undefined) throw new SherdError("SHERD_DATA_IN_USE", `Process ${holder} uses ${path}.`);
+    if (holder !== undefined)
+      throw new SherdError(
+        "SHERD_DATA_IN_USE",
+        `Process ${holder} uses ${path}. A running node is exported without --data.`,
+      );
     const identity = await usingDirectory(path, () => identityOf(path));
     const scheduler = new IterationScheduler();
     const env = platformEnv({ fatal, log: warn, requestIteration: scheduler.request });
