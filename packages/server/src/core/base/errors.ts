@@ -96,7 +96,7 @@ export const errorCatalogue = {
   SHERD_EXPORT_CUT:
     "The export is incomplete: it was interrupted, or the file was truncated. From a file, nothing was imported. From standard input, the keys received so far were imported (docs/run/data.md).",
   SHERD_SNAPSHOT_LOST:
-    "The replicas of a shard have restarted or were replaced during the export, or it stood still for 5 minutes. Run the command again.",
+    "The replicas of a shard have restarted, were replaced or ran short of disk space during the export, or it stood still for 5 minutes. Run the command again.",
   SHERD_BACKUP_CORRUPT:
     "The backup differs from what was written. Check the disk, and use another backup. `sherd backup --verify DIRECTORY` checks them all.",
   SHERD_RDB_INVALID:

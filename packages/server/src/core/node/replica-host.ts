@@ -141,6 +141,10 @@ export class ReplicaHost implements HostingNode {
     return this.#deps.numbers.next();
   }
 
+  isDiskNearlyFull(): boolean {
+    return this.#deps.hints.eligibility.diskFull;
+  }
+
   /** The coordinator's group serves no reads, so leases would only delay its failovers. */
   wantsLeases(group: GroupId): boolean {
     const map = this.#deps.map.current;

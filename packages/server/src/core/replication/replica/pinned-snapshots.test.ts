@@ -1,13 +1,28 @@
 import { expect, test } from "vitest";
 import { SNAPSHOT_LOST, SnapshotAction, type StateMachine } from "../../execution/state-machine/index.ts";
 import type { Keyspace, PinnedRows } from "../../storage/store/index.ts";
-import { PINNED_SNAPSHOTS_MAX, PinnedSnapshots, SNAPSHOT_LEASE_MS } from "./pinned-snapshots.ts";
+import {
+  FULL_DISK_WRITTEN_BYTES_MAX,
+  PINNED_SNAPSHOTS_MAX,
+  PinnedSnapshots,
+  SNAPSHOT_LEASE_MS,
+} from "./pinned-snapshots.ts";
 
 /** A replica whose store ends its flushes only when the test says so. */
 function newReplica() {
-  const state = { nowMs: 0, open: 0, flushes: [] as ((rows: PinnedRows) => void)[] };
-  const store = { pinRows: (_: Keyspace, done: (rows: PinnedRows) => void) => void state.flushes.push(done) };
-  const pins = new PinnedSnapshots({ env: { monotonicMs: () => state.nowMs }, store }, {} as Keyspace);
+  const state = {
+    nowMs: 0,
+    open: 0,
+    isDiskFull: false,
+    engineWrittenBytes: 1e9,
+    flushes: [] as ((rows: PinnedRows) => void)[],
+  };
+  const store = {
+    stats: state,
+    pinRows: (_: Keyspace, done: (rows: PinnedRows) => void) => void state.flushes.push(done),
+  };
+  const env = { monotonicMs: () => state.nowMs, log() {} };
+  const pins = new PinnedSnapshots({ env, store, isDiskNearlyFull: () => state.isDiskFull }, {} as Keyspace);
   const stateMachine = { keyspace: { database: (number: number) => ({ number }) } } as StateMachine;
   return {
     state,
@@ -65,4 +80,18 @@ test("beyond the limit, the snapshot that was used least recently is released", 
   replica.flush();
   expect([1, 2, 100].flatMap((counter) => replica.read(counter))).toEqual(["rows", SNAPSHOT_LOST, "rows"]);
   expect(replica.state.open).toBe(PINNED_SNAPSHOTS_MAX);
+});
+
+test("a nearly full disk ends the pins under which much was written", () => {
+  const replica = newReplica();
+  for (const counter of [1, 2]) {
+    replica.follow("take", counter);
+    replica.flush();
+    replica.state.engineWrittenBytes += FULL_DISK_WRITTEN_BYTES_MAX;
+  }
+  replica.pass(1);
+  expect(replica.state.open).toBe(2);
+  replica.state.isDiskFull = true;
+  replica.pass(1);
+  expect([1, 2].flatMap((counter) => replica.read(counter))).toEqual([SNAPSHOT_LOST, "rows"]);
 });

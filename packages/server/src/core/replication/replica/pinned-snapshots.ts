@@ -17,15 +17,21 @@ import type { Keyspace, PinnedRows, Store } from "../../storage/store/index.ts";
 export const SNAPSHOT_LEASE_MS = 300_000;
 /** The cluster snapshots that a replica keeps. A further one replaces the one whose lease ends first. */
 export const PINNED_SNAPSHOTS_MAX = 8;
+/**
+ * While a snapshot is open, the engine keeps every version that is written. A nearly full disk therefore ends a pin once
+ * the node has written this much since it was taken. A node that writes less can still be exported.
+ */
+export const FULL_DISK_WRITTEN_BYTES_MAX: number = 64 * 1024 * 1024;
 
 const LOST = errorReply(
   SNAPSHOT_LOST,
-  "The replica does not have this snapshot: it was closed or has expired, or the replica has restarted. Ask another replica, or open a new snapshot",
+  "The replica does not have this snapshot: it was closed or has expired, the replica has restarted, or its disk is nearly full. Ask another replica, or open a new snapshot",
 );
 
 interface PinServices {
-  readonly env: Pick<Env, "monotonicMs">;
-  readonly store: Pick<Store, "pinRows">;
+  readonly env: Pick<Env, "monotonicMs" | "log">;
+  readonly store: Pick<Store, "pinRows"> & { readonly stats: Pick<Store["stats"], "engineWrittenBytes"> };
+  isDiskNearlyFull(): boolean;
 }
 
 interface Pin {
@@ -36,6 +42,8 @@ interface Pin {
   /** The reads that wait for the flush. */
   readonly waiting: (() => void)[];
   untilMs: number;
+  /** The bytes that the node had written to its engine when the flush ended. */
+  writtenBytes: number;
 }
 
 const nameOf = ({ term, counter }: BatchId): string => `${term}-${counter}`;
@@ -65,15 +73,17 @@ export class PinnedSnapshots {
 
   #take(name: string, { keyspace }: StateMachine): void {
     const [oldest] = this.#pins.keys();
-    if (oldest !== undefined && this.#pins.size >= PINNED_SNAPSHOTS_MAX) this.#release(oldest);
+    if (oldest !== undefined && this.#pins.size >= PINNED_SNAPSHOTS_MAX)
+      this.#drop(oldest, "too many snapshots are open");
     const databases = Array.from({ length: DATABASES }, (_, database) => keyspace.database(database).number);
-    const pin: Pin = { databases, rows: undefined, waiting: [], untilMs: 0 };
+    const pin: Pin = { databases, rows: undefined, waiting: [], untilMs: 0, writtenBytes: Number.POSITIVE_INFINITY };
     this.#pins.set(name, pin);
     this.#renew(name);
     this.awaitsFlush = true;
     this.#node.store.pinRows(this.#keyspace, (rows) => {
       if (this.#pins.get(name) !== pin) return rows.close();
       pin.rows = rows;
+      pin.writtenBytes = this.#node.store.stats.engineWrittenBytes;
       for (const read of pin.waiting.splice(0)) read();
     });
   }
@@ -117,7 +127,22 @@ export class PinnedSnapshots {
   }
 
   tick(nowMs: number): void {
-    for (const [name, { untilMs }] of this.#pins) if (untilMs <= nowMs) this.#release(name);
+    for (const [name, pin] of this.#pins) {
+      if (pin.untilMs <= nowMs) this.#drop(name, "its lease was not renewed");
+      else if (this.#fillsDisk(pin)) this.#drop(name, "the disk is nearly full");
+    }
+  }
+
+  #fillsDisk({ writtenBytes }: Pin): boolean {
+    const node = this.#node;
+    return node.isDiskNearlyFull() && node.store.stats.engineWrittenBytes - writtenBytes > FULL_DISK_WRITTEN_BYTES_MAX;
+  }
+
+  /** The log is the only place where an operator can see why an export has lost its snapshot. */
+  #drop(snapshot: string, reason: string): void {
+    const fields = { group: this.#keyspace.group, snapshot, reason };
+    this.#node.env.log("info", "a cluster snapshot is released before its reader has closed it", fields);
+    this.#release(snapshot);
   }
 
   /** The rows are being discarded or replaced. */

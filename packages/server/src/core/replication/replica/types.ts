@@ -98,6 +98,7 @@ export interface NodeServices {
   readonly moveLimits?: MoveLimits | undefined;
   /** Expired keys are deleted in the background, even if no command accesses them. */
   readonly activeExpiry: boolean;
+  isDiskNearlyFull(): boolean;
   /** Whether the cluster's settings ask for read leases in this group. */
   wantsLeases(group: GroupId): boolean;
   /**
