@@ -1,8 +1,10 @@
 import { spawn } from "node:child_process";
 import { once } from "node:events";
+import { readFileSync } from "node:fs";
 import { cpuSecondsOf, freePorts, memoryMib } from "@sherd/testkit";
 
 const SAMPLE_MS = 20;
+const CLOCK_TICKS_PER_SECOND = 100;
 
 export interface Cost {
   readonly seconds: number;
@@ -15,6 +17,13 @@ const costOf = (pid: number, startedMs: number): Cost => ({
   cpuSeconds: cpuSecondsOf([pid]),
   peakMib: memoryMib(pid, "VmHWM"),
 });
+
+/** The CPU time of the children that these processes have waited for. */
+export const cpuSecondsOfChildren = (pids: readonly number[]): number =>
+  pids.reduce((sum, pid) => {
+    const fields = readFileSync(`/proc/${pid}/stat`, "utf8").split(") ")[1]?.split(" ") ?? [];
+    return sum + (Number(fields[13]) + Number(fields[14])) / CLOCK_TICKS_PER_SECOND;
+  }, 0);
 
 /** Runs a program to its end. Its CPU time and memory are those of the last sample, at most SAMPLE_MS earlier. */
 export async function measureProgram(program: string, args: readonly string[]): Promise<Cost> {
