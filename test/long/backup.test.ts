@@ -144,7 +144,9 @@ test("a backup is verified, rotated and recorded, and restores with its users in
     });
     expect(result.output.includes("removed sherd-")).toBe(round === 2);
   }
-  const names = readdirSync(directory).sort();
+  const names = readdirSync(directory)
+    .filter((name) => name.startsWith("sherd-"))
+    .sort();
   expect(names.map((name) => name.replace(/^sherd-.*Z/, ""))).toEqual(
     [0, 1].flatMap(() => [".jsonl.gz", ".jsonl.gz.sha256"]),
   );
@@ -166,6 +168,13 @@ test("a backup is verified, rotated and recorded, and restores with its users in
   expect(await ask(node, "ACL", "SETUSER", ...rules)).toBe('"OK"');
   const limited = await sherd("backup", newDirectory(), "--users", "--user", "backup", "--password", "secret", ...at);
   expect(limited).toMatchObject({ code: 0, output: expect.not.stringContaining("left out") });
+
+  // Without the right to read the scripts or the libraries, the backup is incomplete and replaces no other.
+  for (const rule of ["sherd.scripts", "function|list"]) {
+    expect(await ask(node, "ACL", "SETUSER", ...rules, `-${rule}`)).toBe('"OK"');
+    const partial = await sherd("backup", directory, "--keep", "1", "--user", "backup", "--password", "secret", ...at);
+    expect(partial).toMatchObject({ code: 1, output: expect.stringContaining("no older one was removed") });
+  }
 
   // A user who may not read all keys gets no snapshot, and so no backup.
   const refused = await sherd(
@@ -201,6 +210,11 @@ test("a backup is verified, rotated and recorded, and restores with its users in
   );
   expect(await ask(await dial(other, "node-1"), "FCALL", "one", "0")).toBe("1");
   expect(await ask(await dial(other, "node-1", ALICE), "GET", "plain")).toContain("NOPERM");
+
+  // The backup of the new cluster leaves those of the old one alone.
+  const ofOther = await sherd("backup", directory, "--keep", "1", ...there);
+  expect(ofOther).toMatchObject({ code: 0, output: expect.stringContaining(`${newest}: it is a backup of another`) });
+  expect(ofOther.output).not.toContain("removed sherd-");
 });
 
 test("an export starts again if its only replica restarts", async () => {

@@ -8,6 +8,7 @@ import { describe, expect, onTestFinished, test } from "vitest";
 import { redisVersion, valkeyVersion } from "../../packages/server/src/core/execution/commands/testing/redis.ts";
 import { TestCluster } from "../harness/cluster.ts";
 import { startRedis } from "../harness/redis.ts";
+import { dial } from "../harness/users.ts";
 
 /* Export, import and copy of values that need several commands, and what interrupts them. */
 
@@ -20,6 +21,20 @@ function temporaryFile(): string {
   const directory = mkdtempSync(join(tmpdir(), "sherd-large-"));
   onTestFinished(() => rmSync(directory, { recursive: true }));
   return join(directory, "keys.jsonl");
+}
+
+function exportOf(lines: readonly object[]): string {
+  const file = temporaryFile();
+  const all = [{ format: "sherd-export", version: 1 }, ...lines, { keys: lines.length }];
+  writeFileSync(file, all.map((line) => `${JSON.stringify(line)}\n`).join(""));
+  return file;
+}
+
+/** The ACL rules in the manual's table, for the user that does this. */
+function documentedRules(task: string): string {
+  const manual = readFileSync(new URL("../../docs/run/data.md", import.meta.url), "utf8");
+  const row = manual.split("\n").find((line) => line.startsWith(`| ${task}`)) ?? "";
+  return (/`(.*?)`/.exec(row)?.[1] ?? "").replaceAll("\\|", "|");
 }
 
 function plain(reply: RespValue): unknown {
@@ -214,15 +229,22 @@ describe.skipIf(redisVersion() === undefined)("with Redis", () => {
     expect(await run(to.connection, "STRLEN long", "GETRANGE long -2 -1")).toEqual([9_000_001, "\0x"]);
   });
 
-  function listFile(): string {
-    const file = temporaryFile();
-    const value = range(2_500).map(String);
-    writeFileSync(
-      file,
-      `{"format":"sherd-export","version":1}\n${JSON.stringify({ key: "list", type: "list", value })}\n{"keys":1}\n`,
-    );
-    return file;
-  }
+  const listFile = (): string => exportOf([{ key: "list", type: "list", value: range(2_500).map(String) }]);
+
+  test("each key of a batch is counted once although replies are lost", async () => {
+    const { connection, port } = await startRedis();
+    await run(connection, "SET key:1999 other");
+    let batches = 0;
+    const proxy = await proxyTo(port, {
+      onRequest: async (text) => (text.includes("key:") && ++batches === 1 ? "reply" : undefined),
+    });
+    const file = exportOf(range(2_000).map((n) => ({ key: `key:${n}`, value: `${n}` })));
+    expect(await sherd("import", file, "--port", `${proxy}`)).toEqual({
+      code: 1,
+      output: expect.stringMatching(/imported 1,999 keys.*different value or TTL: 1 key: "key:1999"/s),
+    });
+    expect(await run(connection, "DBSIZE", "GET key:0", "GET key:1999")).toEqual([2_000, "0", "other"]);
+  });
 
   test.each([1, 2, 3])("a list is stored once although the reply to step %i is lost", async (step) => {
     const { connection, port } = await startRedis();
@@ -270,7 +292,7 @@ describe.skipIf(redisVersion() === undefined)("with Redis", () => {
 
   test("a source at maxmemory is copied twice by URL, with a trimmed stream, by users with the documented rights", async () => {
     const [from, to] = [await startRedis(), await startRedis()];
-    const reader = "+@read +@transaction +@connection +cluster +info";
+    const reader = documentedRules("reads");
     await run(
       from.connection,
       `ACL SETUSER me on >p@ss ~* ${reader}`,
@@ -283,7 +305,7 @@ describe.skipIf(redisVersion() === undefined)("with Redis", () => {
     await run(from.connection, "XREADGROUP GROUP g me COUNT 3 STREAMS ev >", "XTRIM ev MAXLEN 2");
     await lua(from.connection, FILL_LIST);
     await run(from.connection, "CONFIG SET maxmemory 1");
-    await run(to.connection, `ACL SETUSER me on >secret ~* ${reader} +eval +@write`, "SELECT 5");
+    await run(to.connection, `ACL SETUSER me on >secret ~* ${documentedRules("writes")}`, "SELECT 5");
     const copy = [
       "copy",
       "--from",
@@ -325,3 +347,65 @@ test.skipIf(redisVersion() === undefined)(
     expect(await sherd(...copy)).toMatchObject({ code: 2, output: expect.stringContaining("~*:sherd-staging:*") });
   },
 );
+
+test("small collections reach sherd with and without RESTORE, by users with the documented rights", async () => {
+  const cluster = await TestCluster.start({ nodes: 1, shards: 2 });
+  const node = await dial(cluster, "node-1");
+  const port = cluster.firstNode.respPort;
+  const writer = documentedRules("writes");
+  await run(
+    node,
+    `ACL SETUSER fast on >pw ~* ${writer}`,
+    `ACL SETUSER slow on >pw ~* ${writer} -restore`,
+    `ACL SETUSER reader on >pw ~* ${documentedRules("reads")}`,
+  );
+  const scores = ["-inf", "-2.5e-7", "0", "0.1", "007", "9007199254740993", "1e300", "inf"];
+  const file = exportOf([
+    { key: "hash", type: "hash", value: ["a", "1", "b", ""], expiresAtMs: EXPIRY_MS },
+    { key: "list", type: "list", value: range(3_000).map(String) },
+    { key: "zset", type: "zset", value: scores.flatMap((score, n) => [`m${n}`, score]) },
+    { key: "unusual", type: "zset", value: ["m", "+.5"] },
+    { key: "twice", type: "set", value: ["a", "a"] },
+    { key: "expired", type: "set", value: ["a"], expiresAtMs: 1 },
+  ]);
+  await run(node, `ZADD expected ${scores.map((score, n) => `${score} m${n}`).join(" ")}`);
+  const [expectedScores] = await run(node, "ZRANGE expected 0 -1 WITHSCORES");
+  const importAs = (user: string, ...options: string[]): Promise<string> =>
+    succeeds("import", file, "--port", `${port}`, "--user", user, "--password", "pw", ...options);
+  const stateNow = (): Promise<unknown> =>
+    run(
+      node,
+      "DBSIZE",
+      "HMGET hash a b c",
+      "PEXPIRETIME hash",
+      "LRANGE list 0 -1",
+      "PTTL list",
+      "ZRANGE zset 0 -1 WITHSCORES",
+      "ZSCORE unusual m",
+      "SMEMBERS twice",
+    );
+  const state = [5, ["1", "", null], EXPIRY_MS, range(3_000).map(String), -1, expectedScores, "0.5", ["a"]];
+  for (const user of ["slow", "fast"]) {
+    await run(node, "FLUSHALL");
+    expect(await importAs(user)).toMatch(/imported 5 keys.*already expired: 1 key/s);
+    expect(await stateNow()).toEqual(state);
+    await run(node, "HSET hash c 3", "PEXPIRE list 900000");
+    expect(await importAs(user, "--skip-existing")).toContain("already present: 5 keys");
+    await expect(importAs(user)).rejects.toThrow(/different value or TTL: [23] keys/);
+    expect(await importAs(user, "--replace")).toContain("imported 5 keys");
+    expect(await stateNow()).toEqual(state);
+    const [statistics] = await run(node, "INFO commandstats");
+    expect(/cmdstat_restore:calls=[1-9]/.test(statistics as string)).toBe(user === "fast");
+  }
+  const copied = await succeeds(
+    "copy",
+    "--from",
+    `redis://reader:pw@${at(port)}/0`,
+    "--to",
+    `redis://fast:pw@${at(port)}/1`,
+  );
+  expect(copied).toContain("copied 5 keys");
+  for (const user of ["fast", "reader"])
+    for (const command of ["FLUSHALL", "CLUSTER FORGET node", "CLIENT KILL ID 1"])
+      expect(await run(node, `ACL DRYRUN ${user} ${command}`)).not.toEqual(["OK"]);
+});

@@ -2,7 +2,7 @@ import type { CommandResult, RespConnectionOptions, ResultHandler } from "./conn
 import { ClientError } from "./errors.ts";
 import { COMMANDS_MAX, REDIRECTS_MAX, RETRY_DELAY_MS_MAX, RETRY_DELAY_MS_MIN, RETRY_MS_MAX } from "./limits.ts";
 import { Nodes } from "./nodes.ts";
-import { encodeCommand, keySlot, RespError, type RespValue } from "./protocol/index.ts";
+import { CommandWriter, encodeCommand, keySlot, RespError, type RespValue } from "./protocol/index.ts";
 import { type Address, addressName, parseAddress, SlotMap, type SlotRange } from "./slot-map.ts";
 
 /** Options of {@link ClusterConnections}. */
@@ -75,6 +75,7 @@ export class ClusterConnections {
   readonly #options: ClusterOptions;
   readonly #nodes: Nodes;
   readonly #map: SlotMap = new SlotMap();
+  readonly #writer: CommandWriter = new CommandWriter();
   readonly #redirectsMax: number;
   readonly #commandsMax: number;
   readonly #timers = new Set<NodeJS.Timeout>();
@@ -116,7 +117,7 @@ export class ClusterConnections {
    * Sends a command whose keys are all in the slot of `key`. `done` is called exactly once, and always asynchronously.
    */
   send(key: Uint8Array, args: readonly (string | Uint8Array)[], done: ResultHandler): void {
-    this.#accept(key, encodeCommand(args), done);
+    this.#accept(key, this.#writer.encode(args), done);
   }
 
   #accept(key: Uint8Array, bytes: Command["bytes"], done: ResultHandler): void {

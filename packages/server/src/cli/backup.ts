@@ -25,7 +25,7 @@ export function register(program: Command): void {
     .argument("<directory>", "created if it does not exist; use one for each cluster")
     .option(
       "--keep <count>",
-      "the number of backups to keep, including the new one (default: all)",
+      "the number of intact backups to keep, including the new one (default: all)",
       integerIn(1, KEEP_MAX),
     )
     .addOption(usersOption())
@@ -39,24 +39,27 @@ export function register(program: Command): void {
       runSubcommand(() =>
         options.verify === true
           ? verifyAll(directory)
-          : withStore(options, true, (store) => backUp(store, directory, options)),
+          : withStore(options, true, (store) => withDirectory(directory, () => backUp(store, directory, options))),
       ),
     );
 }
 
 const print = (text: string): void => void process.stdout.write(text);
 
+async function withDirectory(directory: string, body: () => Promise<ExitCode>): Promise<ExitCode> {
+  const { backups, namingFile } = await import("./data/index.ts");
+  await namingFile(directory, async () => ensureDirectory(directory, { mode: 0o700 }));
+  return backups.withLock(directory, print, body);
+}
+
 async function backUp(store: Store, directory: string, options: BackupOptions): Promise<ExitCode> {
   const data = await import("./data/index.ts");
   const { backups } = data;
   const startedMs = performance.now();
-  await data.namingFile(directory, async () => {
-    ensureDirectory(directory, { mode: 0o700 });
-    backups.removeLeftovers(directory);
-  });
+  await data.namingFile(directory, async () => backups.removeLeftovers(directory));
   const open = (): Promise<ExportSource> =>
     data.openSource(store, { users: options.users, requiresSnapshot: "if-possible" });
-  const { path, timeMs, sha256, keys, leftOut, note } = await withSource(open, true, async (source) => {
+  const { path, timeMs, sha256, keys, leftOut, note, isPartlyDenied } = await withSource(open, true, async (source) => {
     const atMs = source.extras.snapshotAtMs ?? Date.now();
     const name = join(directory, backups.backupName(atMs, options.compress));
     const hash = createHash("sha256");
@@ -66,19 +69,21 @@ async function backUp(store: Store, directory: string, options: BackupOptions): 
       onBytes: (bytes: string | Uint8Array) => void hash.update(bytes),
     };
     const written = await writeSource(source, name + backups.UNVERIFIED, how);
-    return { ...written, path: name, timeMs: atMs, sha256: hash.digest("hex"), note: source.note };
+    return { ...source, ...written, path: name, timeMs: atMs, sha256: hash.digest("hex") };
   });
   print(`exported ${data.countOfKeys(keys)} ${data.pace(keys, startedMs)}\n${note}${data.describeLeftOut(leftOut)}`);
-  if (!leftOut.isEmpty) {
+  if (isPartlyDenied === true) print("The user needs the rules +sherd.scripts and +function|list.\n");
+  if (!leftOut.isEmpty || isPartlyDenied === true) {
     await data.namingFile(path, async () => renameDurably(path + backups.UNVERIFIED, path + data.INCOMPLETE));
     print(`The backup is incomplete, so it is in ${path}${data.INCOMPLETE}, and no older one was removed.\n`);
     return EXIT.no;
   }
   await backups.acceptBackup(path, { sha256, keys }).finally(() => rmSync(path + backups.UNVERIFIED, { force: true }));
   print(`verified ${path}\n`);
-  const removed = await data.namingFile(directory, async () =>
+  const { removed, ignored } = await data.namingFile(directory, () =>
     backups.removeOldBackups(directory, path, options.keep ?? Number.POSITIVE_INFINITY),
   );
+  for (const reason of ignored) print(`neither counted nor removed: ${reason}\n`);
   for (const old of removed) print(`removed ${basename(old)}\n`);
   await record(store, timeMs);
   return EXIT.ok;
@@ -103,6 +108,8 @@ async function verifyAll(directory: string): Promise<ExitCode> {
       print(`verified ${path}: ${data.countOfKeys((await data.backups.verifyBackup(path)).keys)}\n`);
     } catch (error) {
       if (!(error instanceof SherdError)) throw error;
+      // A backup that runs at the same time may have removed the file.
+      if (!data.backups.backupsIn(directory).includes(path)) continue;
       print(`FAILED ${error.detail}\n`);
       isOk = false;
     }

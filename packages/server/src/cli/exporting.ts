@@ -76,7 +76,15 @@ export async function writeSource(
 ): Promise<WrittenExport> {
   const data = await import("./data/index.ts");
   const progress = startProgress("export", source.total);
+  const onBytes = (bytes: string | Uint8Array): void => {
+    source.keepAlive?.();
+    options.onBytes?.(bytes);
+  };
   return data
-    .writeExport(file, (sink) => source.read(withProgress(sink, progress)), { ...options, extras: source.extras })
+    .writeExport(file, (sink) => source.read(withProgress(sink, progress)), {
+      ...options,
+      onBytes,
+      extras: source.extras,
+    })
     .finally(() => progress.stop());
 }

@@ -26,6 +26,8 @@ export interface TextSource {
 
 const COMMENT = /^\s*#/;
 const LINE_FEED = 0x0a;
+/** A carriage return, a zero byte and a byte-order mark. */
+const NEEDS_DECODING = [0x0d, 0, "\ufeff"];
 const NOTHING = Buffer.alloc(0);
 /** The character that decoders substitute for invalid bytes. A valid file may contain it too. */
 const REPLACEMENT = "\ufffd";
@@ -62,15 +64,25 @@ export class TextLines {
 
   /** Returns the lines that this chunk completes. */
   push(piece: Uint8Array): string {
+    return this.#textOf(this.#completeLines(piece));
+  }
+
+  /** Like `push`, but returns UTF-8, and decodes nothing if the lines need no conversion. */
+  pushUtf8(piece: Uint8Array): Buffer {
+    const bytes = this.#completeLines(piece);
+    const isPlain = isUtf8(bytes) && !NEEDS_DECODING.some((pattern) => bytes.includes(pattern));
+    if (!isPlain) return Buffer.from(this.#textOf(bytes));
+    for (let at = bytes.indexOf(LINE_FEED); at >= 0; at = bytes.indexOf(LINE_FEED, at + 1)) this.#lines += 1;
+    return bytes;
+  }
+
+  /** The result and the rest are copies, because the caller may reuse its buffer. */
+  #completeLines(piece: Uint8Array): Buffer {
     const bytes = this.#utf8(piece, false);
     const end = bytes.lastIndexOf(LINE_FEED) + 1;
-    if (end === 0) {
-      this.#kept.push(bytes);
-      return "";
-    }
-    const whole = Buffer.concat([...this.#kept, bytes.subarray(0, end)]);
-    this.#kept = [bytes.subarray(end)];
-    return this.#textOf(whole);
+    const whole = end === 0 ? NOTHING : Buffer.concat([...this.#kept.splice(0), bytes.subarray(0, end)]);
+    this.#kept.push(Buffer.from(bytes.subarray(end)));
+    return whole;
   }
 
   /** Returns the last line, if it has no line ending. */
@@ -80,7 +92,7 @@ export class TextLines {
   }
 
   #utf8(piece: Uint8Array, last: boolean): Buffer {
-    let bytes = Buffer.from(piece);
+    let bytes = Buffer.from(piece.buffer, piece.byteOffset, piece.length);
     if (!this.#begun) {
       bytes = Buffer.concat([...this.#kept, bytes]);
       this.#kept = [];

@@ -1,5 +1,5 @@
 import { createHash } from "node:crypto";
-import { mkdtempSync, readdirSync, readFileSync, rmSync, utimesSync, writeFileSync } from "node:fs";
+import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, utimesSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { basename, join } from "node:path";
 import { beforeEach, expect, onTestFinished, test } from "vitest";
@@ -11,6 +11,7 @@ import {
   removeOldBackups,
   UNVERIFIED,
   verifyBackup,
+  withLock,
 } from "./backups.ts";
 
 const TEXT = '{"format":"sherd-export","version":1}\n{"key":"k","value":"v"}\n{"keys":1}\n';
@@ -40,14 +41,51 @@ test("a backup gets its name only if it has the bytes and the keys that were wri
   await expect(verifyBackup(path)).rejects.toThrow("its SHA-256 is");
 });
 
-test("the oldest backups are removed, but never the new one or another file", async () => {
-  const [second, third, fourth] = [await backUp(2), await backUp(3), await backUp(4)];
-  const afterClockChange = await backUp(1);
+test("the oldest backups are removed, but never the new one, a later one or another file", async () => {
+  const [first, second, third, fourth] = [await backUp(1), await backUp(2), await backUp(3), await backUp(4)];
+  const beforeClockChange = await backUp(9);
   for (const name of ["notes.txt", `${basename(second)}.copy`]) writeFileSync(join(directory, name), "");
-  expect(removeOldBackups(directory, afterClockChange, Number.POSITIVE_INFINITY)).toEqual([]);
-  expect(removeOldBackups(directory, afterClockChange, 2)).toEqual([second, third]);
-  expect(backupsIn(directory)).toEqual([afterClockChange, fourth]);
-  expect(readdirSync(directory)).toHaveLength(2 * 2 + 2);
+  expect(await removeOldBackups(directory, fourth, Number.POSITIVE_INFINITY)).toEqual({ removed: [], ignored: [] });
+  expect(await removeOldBackups(directory, fourth, 2)).toEqual({
+    removed: [first, second],
+    ignored: [`${beforeClockChange}: it is dated later than the new backup.`],
+  });
+  expect(backupsIn(directory)).toEqual([third, fourth, beforeClockChange]);
+  expect(readdirSync(directory)).toHaveLength(3 * 2 + 2);
+});
+
+test("a corrupt or foreign file displaces no backup, and is not removed", async () => {
+  const ofOther = TEXT.replace("}", ',"cluster":"other"}');
+  const writtenOfOther = { sha256: createHash("sha256").update(ofOther).digest("hex"), keys: 1 };
+  await backUp(1, ofOther, writtenOfOther);
+  const [oldest, good] = [await backUp(2), await backUp(3)];
+  writeFileSync(await backUp(4), TEXT.replace('"v"', '"w"'));
+  writeFileSync(await backUp(5), "");
+  rmSync(`${await backUp(6)}.sha256`);
+  await backUp(7, ofOther, writtenOfOther);
+  const notFile = await backUp(8);
+  rmSync(notFile);
+  mkdirSync(notFile);
+  const reasons = ["EISDIR", "another cluster", "is missing", "not an export", "its SHA-256 is", "another cluster"];
+  expect(await removeOldBackups(directory, await backUp(9), 2)).toEqual({
+    removed: [oldest],
+    ignored: reasons.map((reason) => expect.stringContaining(reason) as string),
+  });
+  expect(backupsIn(directory)).toHaveLength(8);
+  expect(await verifyBackup(good)).toMatchObject({ keys: 1 });
+});
+
+test("only one run at a time has the directory, unless it cannot hold a lock", async () => {
+  const notices: string[] = [];
+  const run = <T>(body: () => Promise<T>): Promise<T> => withLock(directory, (line) => notices.push(line), body);
+  await expect(run(() => run(async () => "both"))).rejects.toThrow("Another `sherd backup` is running");
+  expect([await run(async () => "next"), notices]).toEqual(["next", []]);
+  rmSync(join(directory, ".sherd-backup"), { recursive: true });
+  writeFileSync(join(directory, ".sherd-backup"), "");
+  expect([await run(async () => "unlocked"), notices]).toEqual([
+    "unlocked",
+    [expect.stringContaining("cannot be locked")],
+  ]);
 });
 
 test("the leftovers of killed runs are removed after a day", async () => {

@@ -3,9 +3,10 @@ import { createReadStream, existsSync, readdirSync, readFileSync, rmSync, statSy
 import { basename, join } from "node:path";
 import { SherdError } from "../../core/base/index.ts";
 import { renameDurably, syncDirectory, writeFileDurably } from "../../daemon/durable-file.ts";
+import { lockDirectory } from "../../platform/disk/index.ts";
 import { COMPRESSIONS, type Compression } from "./compression.ts";
 import { namingFile } from "./file-errors.ts";
-import { checkExport, type ExportSummary } from "./read-file.ts";
+import { checkExport, clusterOfExport, type ExportSummary } from "./read-file.ts";
 import { INCOMPLETE } from "./write-file.ts";
 
 /*
@@ -17,10 +18,11 @@ const SUFFIXES = Object.values(COMPRESSIONS).map(({ suffix }) => `\\${suffix}`);
 const NAME = `^sherd-\\d{4}-\\d\\d-\\d\\dT\\d\\d-\\d\\d-\\d\\d\\.\\d{3}Z\\.jsonl(${SUFFIXES.join("|")})?`;
 const BACKUP = new RegExp(`${NAME}$`);
 const CHECKSUM = ".sha256";
+const LOCK = ".sherd-backup";
 export const UNVERIFIED = ".unverified";
 /** What a failed or killed run leaves behind. */
 const LEFTOVER = new RegExp(`${NAME}(\\${UNVERIFIED}(\\.\\d+\\.new)?|\\${INCOMPLETE}|\\${CHECKSUM}\\.new)$`);
-/** A leftover that was written more recently may belong to a run that is still going on. */
+/** A leftover that was written more recently may belong to a run on another host, which the lock does not exclude. */
 const LEFTOVER_AGE_MS = 86_400_000;
 
 /** The names sort by time. They have no colon, which some file systems and `scp` do not accept. */
@@ -37,6 +39,9 @@ export const backupsIn = (directory: string): string[] =>
     .map((name) => join(directory, name));
 
 const corrupt = (path: string, what: string): SherdError => new SherdError("SHERD_BACKUP_CORRUPT", `${path}: ${what}.`);
+
+const lacksChecksum = (path: string): SherdError =>
+  corrupt(path, `its checksum file, ${basename(path)}${CHECKSUM}, is missing`);
 
 async function mustHaveChecksum(path: string, expected: string): Promise<void> {
   const hash = createHash("sha256");
@@ -56,7 +61,7 @@ export function checkChecksum(path: string): Promise<boolean> {
 
 /** Checks the checksum and every line of a backup. */
 export async function verifyBackup(path: string): Promise<ExportSummary> {
-  if (!(await checkChecksum(path))) throw corrupt(path, `its checksum file, ${basename(path)}${CHECKSUM}, is missing`);
+  if (!(await checkChecksum(path))) throw lacksChecksum(path);
   return checkExport(path);
 }
 
@@ -72,16 +77,77 @@ export function acceptBackup(path: string, written: { readonly sha256: string; r
   });
 }
 
+export interface Rotation {
+  readonly removed: string[];
+  /** For each file that was neither counted nor removed, a sentence that begins with its path. */
+  readonly ignored: string[];
+}
+
 /**
- * Removes all but `keep` backups, the oldest first, and returns their paths. `newest` stays whatever its name, because a
- * clock may have been set back.
+ * Keeps `newest` and the `keep - 1` latest intact backups of the same cluster before it, and removes that cluster's
+ * earlier ones. Later ones always stay, so two runs cannot remove each other's backup even without the lock.
  */
-export function removeOldBackups(directory: string, newest: string, keep: number): string[] {
+export async function removeOldBackups(directory: string, newest: string, keep: number): Promise<Rotation> {
+  const rotation: Rotation = { removed: [], ignored: [] };
   const others = backupsIn(directory).filter((path) => path !== newest);
-  const old = others.slice(0, Math.max(0, others.length - (keep - 1)));
-  for (const path of old) for (const file of [path, path + CHECKSUM]) rmSync(file, { force: true });
+  if (others.length < keep) return rotation;
+  const cluster = await clusterOfExport(newest);
+  let kept = 1;
+  for (const path of others.reverse()) {
+    const reason =
+      path > newest
+        ? `${path}: it is dated later than the new backup.`
+        : await whyNotCounted(path, cluster, kept < keep);
+    if (reason !== undefined) rotation.ignored.push(reason);
+    else if (kept < keep) kept += 1;
+    else rotation.removed.unshift(path);
+  }
+  for (const path of rotation.removed) for (const file of [path, path + CHECKSUM]) rmSync(file, { force: true });
   syncDirectory(directory);
-  return old;
+  return rotation;
+}
+
+/** A backup that is about to be removed is not read to its end. */
+async function whyNotCounted(
+  path: string,
+  cluster: string | undefined,
+  isToStay: boolean,
+): Promise<string | undefined> {
+  try {
+    if (!existsSync(path + CHECKSUM)) return lacksChecksum(path).detail;
+    if ((await clusterOfExport(path)) !== cluster) return `${path}: it is a backup of another cluster.`;
+    if (isToStay && !(await checkChecksum(path))) return lacksChecksum(path).detail;
+    return undefined;
+  } catch (error) {
+    if (error instanceof SherdError) return error.detail;
+    throw error;
+  }
+}
+
+/**
+ * Runs `body` while no other process of this host writes backups to the directory. The lock is a socket, which some
+ * network file systems cannot hold. There `body` runs without it, after a call of `notify`.
+ */
+export async function withLock<T>(
+  directory: string,
+  notify: (line: string) => void,
+  body: () => Promise<T>,
+): Promise<T> {
+  const lock = await lockDirectory(join(directory, LOCK)).catch((cause: unknown) => {
+    const reason = cause instanceof SherdError ? cause.detail : (cause as Error).message;
+    if (cause instanceof SherdError && cause.code === "SHERD_DATA_IN_USE")
+      throw new SherdError(
+        "SHERD_OPERATION_FAILED",
+        `Another \`sherd backup\` is running: ${reason} Wait until it has ended.`,
+      );
+    notify(`${directory} cannot be locked, so another run may start meanwhile: ${reason}\n`);
+    return undefined;
+  });
+  try {
+    return await body();
+  } finally {
+    await lock?.release();
+  }
 }
 
 export function removeLeftovers(directory: string): void {

@@ -18,6 +18,10 @@ export interface ExportSource {
   readonly extras: Extras;
   /** Lines for the report. */
   readonly note: string;
+  /** The user may not read the scripts or the function libraries, so `extras` lacks them. */
+  readonly isPartlyDenied?: boolean;
+  /** The caller calls this whenever it has written some bytes. */
+  keepAlive?(): void;
   /** Rejects with SHERD_SNAPSHOT_LOST if the export has to start again with a new source. */
   read(sink: Sink): Promise<void>;
   close(): Promise<void>;
@@ -37,11 +41,13 @@ export async function openSource(store: Store, { users, requiresSnapshot }: Sour
   const snapshot = await Snapshot.open(store);
   if (snapshot instanceof Snapshot) {
     try {
-      const { extras, note } = await readExtras(store, users === true);
+      const { extras, note, isPartlyDenied } = await readExtras(store, users === true);
       return {
         total: snapshot.keys || undefined,
         isSnapshot: true,
-        extras: { ...extras, snapshotAtMs: snapshot.timeMs },
+        extras: { ...extras, snapshotAtMs: snapshot.timeMs, cluster: snapshot.cluster },
+        isPartlyDenied,
+        keepAlive: () => snapshot.keepAlive(),
         note: `a snapshot of ${new Date(snapshot.timeMs).toISOString()}\n${note}`,
         read: (sink) => snapshot.read(sink),
         close: () => snapshot.close(),
@@ -54,23 +60,28 @@ export async function openSource(store: Store, { users, requiresSnapshot }: Sour
   if (requiresSnapshot === "always" || (requiresSnapshot === "if-possible" && snapshot.isAvoidable))
     throw new SherdError("SHERD_OPERATION_FAILED", `${store.name} gives no snapshot: ${snapshot.reason}`);
   const total = totalKeys(await databasesOf(store));
-  const { extras, note } = await readExtras(store, users === true);
+  const { extras, note, isPartlyDenied } = await readExtras(store, users === true);
   return {
     total,
     isSnapshot: false,
     extras,
+    isPartlyDenied,
     note: `not a snapshot, so different keys may be from different moments: ${snapshot.reason}\n${note}`,
     read: (sink) => readStore(store, sink),
     close: () => Promise.resolve(),
   };
 }
 
-async function readExtras(store: Store, withUsers: boolean): Promise<Pick<ExportSource, "extras" | "note">> {
+async function readExtras(
+  store: Store,
+  withUsers: boolean,
+): Promise<Required<Pick<ExportSource, "extras" | "note" | "isPartlyDenied">>> {
   const scripts = await readScripts(store);
   const functions = await readFunctions(store);
   const users = withUsers ? await readUsers(store) : [];
   return {
     extras: { scripts: scripts.texts, functions: functions.texts, users },
     note: describeScripts(scripts) + describeFunctions(functions) + describeUsers(users.length),
+    isPartlyDenied: [scripts, functions].some(({ refusal }) => refusal?.startsWith("NOPERM")),
   };
 }

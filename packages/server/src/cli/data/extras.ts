@@ -8,6 +8,8 @@ export interface Extras {
   readonly users: readonly string[];
   /** The Unix time of the moment that all keys are from, if they are from one. */
   readonly snapshotAtMs?: number | undefined;
+  /** The id of the cluster that has given the snapshot. */
+  readonly cluster?: string | undefined;
 }
 
 export const NO_EXTRAS: Extras = { scripts: [], functions: [], users: [] };

@@ -19,6 +19,7 @@
  */
 export * as backups from "./backups.ts";
 export { Budget } from "./budget.ts";
+export { EXPIRY_TOLERANCE_MS } from "./compare.ts";
 export { COMPRESSIONS, type Compression, compressionOfName } from "./compression.ts";
 export { databasesOf, databasesToRead, totalKeys } from "./databases.ts";
 export { digestOf } from "./digest.ts";
@@ -61,7 +62,7 @@ export {
   type Value,
   withFieldExpiry,
 } from "./value.ts";
-export { EXPIRY_TOLERANCE_MS, type Existing, Writer } from "./write.ts";
+export { type Existing, Writer } from "./write.ts";
 export {
   type ExportFileOptions,
   type ExportFormat,

@@ -73,6 +73,11 @@ export const SNAPSHOT_CLOSE_MS = 2_000;
 export const SNAPSHOT_ATTEMPTS_MAX = 3;
 
 // --- writing
+/**
+ * The cost of the records that are sent together, which is 512 small keys. Smaller batches mean more socket writes and
+ * log entries. Eight of these are in flight, so the servers always have work.
+ */
+export const WRITE_BATCH_BYTES: number = IN_FLIGHT_BYTES_MAX / 8;
 /** Members that one script stores. Each may touch another page of the value, and sherd limits the work of a script. */
 export const STEP_MEMBERS_MAX = 1_000;
 /** Arguments of one script. Below format level 3, sherd accepts 16,384 arguments in a command. */

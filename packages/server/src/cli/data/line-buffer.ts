@@ -36,7 +36,7 @@ export class LineBuffer {
     this.#bytes(key);
     if (value instanceof ChunkedValue) {
       this.#ascii(`,"type":"${value.type}"`);
-      this.#items(value.type, [...value.chunks()].flat());
+      this.#items(value.type, ([] as Chunk).concat(...value.chunks()));
     } else {
       this.#ascii(',"value":');
       this.#bytes(value);

@@ -1,9 +1,12 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import { KEY_BYTES_MAX, VALUE_BYTES_MAX } from "../../core/base/index.ts";
-import { headerLine, LINE_BYTES_MAX, parseLine, scriptLine } from "./line.ts";
+import { checkBytes, decodeBytes } from "./json-bytes.ts";
+import { headerLine, type KeyLine, LINE_BYTES_MAX, parseLine, scriptLine } from "./line.ts";
 import { LineBuffer } from "./line-buffer.ts";
+import { PlainLineParser } from "./plain-line.ts";
 import type { DataRecord } from "./record.ts";
+import { textOf } from "./replies.ts";
 import { ChunkedValue, type Value } from "./value.ts";
 
 function recordLine(record: DataRecord): string {
@@ -29,6 +32,30 @@ test("any bytes survive being written and read", () => {
     }),
     { seed: 1 },
   );
+});
+
+test("the parser of plain lines agrees with the general one, or declines, whatever byte is changed", () => {
+  const texts = (items: readonly (readonly Uint8Array[])[]) => items.map((item) => item.map(textOf));
+  for (const text of [
+    '{"key":"Zoë","value":"","expiresAtMs":1767225600000}',
+    '{"key":"","type":"hash","value":["a","1","b",""]}',
+    '{"key":"k","type":"list","value":["a",","],"expiresAtMs":10}',
+  ]) {
+    const changed = [...text].flatMap((_, at) =>
+      ["", '"', "\\", ",", "0", "999", "\t", "]", "}", ',"x"'].map(
+        (part) => text.slice(0, at) + part + text.slice(at + 1),
+      ),
+    );
+    for (const line of [text, ...changed]) {
+      const [plain, checked] = [true, false].map((assembles) =>
+        new PlainLineParser(Buffer.from(`\n${line}\n`), assembles).parse(1),
+      );
+      expect(checked === undefined).toBe(plain === undefined);
+      if (plain === undefined && line !== text) continue;
+      const general = parseLine(line) as KeyLine;
+      expect({ ...plain, items: texts(plain?.items ?? []) }).toEqual({ ...general, items: texts(general.items) });
+    }
+  }
 });
 
 test("text stays text, and other bytes become base64", () => {
@@ -84,5 +111,5 @@ test.each([
   ['{"key":"a","value":"","expiresAtMs":"soon"}', '"expiresAtMs" is "soon", but must be a Unix time'],
   ['{"keys":1,"leftOut":3}', '"leftOut" is 3'],
 ])("%s is refused with a reason", (line, problem) => {
-  expect(() => parseLine(line)).toThrow(problem);
+  for (const decode of [decodeBytes, checkBytes]) expect(() => parseLine(line, decode)).toThrow(problem);
 });

@@ -1,5 +1,6 @@
 import { DATABASES, ELEMENT_BYTES_MAX, KEY_BYTES_MAX, VALUE_BYTES_MAX } from "../../core/base/index.ts";
-import { decodeBytes, encodeBytes, InvalidLine, quoted } from "./json-bytes.ts";
+import type { Extras } from "./extras.ts";
+import { type Decode, decodeBytes, encodeBytes, InvalidLine, quoted } from "./json-bytes.ts";
 import type { LeftOut, LeftOutKey } from "./record.ts";
 import { isStep } from "./stream-steps.ts";
 import { type Chunk, type Item, isValueType, itemsOf, partsPerItem, type ValueType, withFieldExpiry } from "./value.ts";
@@ -38,7 +39,7 @@ export interface KeyLine {
 }
 
 export type Line =
-  | { readonly kind: "header"; readonly database: number }
+  | { readonly kind: "header"; readonly database: number; readonly cluster: string | undefined }
   | KeyLine
   /** Only the type on the key's line tells how to read the items. */
   | { readonly kind: "chunk"; readonly number: unknown; readonly itemsAs: (type: ValueType) => Chunk }
@@ -54,13 +55,19 @@ export type Line =
 
 const lineOf = (fields: Fields): string => `${JSON.stringify(fields)}\n`;
 
-export const headerLine = (version: number, database: number, startedAt: Date, snapshotAtMs?: number): string =>
+export const headerLine = (
+  version: number,
+  database: number,
+  startedAt: Date,
+  { snapshotAtMs, cluster }: Partial<Extras> = {},
+): string =>
   lineOf({
     format: FORMAT,
     version,
     ...(version > VERSION.plain && { database }),
     startedAt: startedAt.toISOString(),
     ...(snapshotAtMs !== undefined && { snapshotAt: new Date(snapshotAtMs).toISOString() }),
+    cluster,
   });
 
 /** `continues` announces another section, which reveals a file that is truncated between two sections. */
@@ -81,8 +88,8 @@ export const userLine = (rules: string): string => lineOf({ user: encodeBytes(Bu
 export const leftOutLine = ({ key, database, reason }: LeftOutKey): string =>
   lineOf({ leftOutKey: encodeBytes(key.subarray(0, KEY_BYTES_MAX)), database, reason });
 
-/** Throws InvalidLine. */
-export function parseLine(text: string): Line {
+/** Throws InvalidLine. `decode` gives the bytes of a key and of its value, except for a stream. */
+export function parseLine(text: string, decode: Decode = decodeBytes): Line {
   let line: unknown;
   try {
     line = JSON.parse(text);
@@ -92,9 +99,9 @@ export function parseLine(text: string): Line {
   if (!isObject(line)) throw new InvalidLine("it is not a JSON object");
   const fields = line;
   if ("format" in fields) return parseHeader(fields);
-  if ("key" in fields) return parseKey(fields);
+  if ("key" in fields) return parseKey(fields, decode);
   if ("chunk" in fields)
-    return { kind: "chunk", number: fields["chunk"], itemsAs: (type) => decodeItems(type, fields) };
+    return { kind: "chunk", number: fields["chunk"], itemsAs: (type) => decodeItems(type, fields, decode) };
   if ("leftOutKey" in fields) return parseLeftOut(fields);
   if ("script" in fields) return { kind: "script", text: decodeBytes(fields["script"], VALUE_BYTES_MAX, '"script"') };
   if ("function" in fields)
@@ -110,7 +117,7 @@ const isObject = (value: unknown): value is Fields =>
   typeof value === "object" && value !== null && !Array.isArray(value);
 const isCount = (value: unknown): value is number => Number.isSafeInteger(value) && (value as number) >= 0;
 
-function parseHeader({ format, version, database = 0 }: Fields): Line {
+function parseHeader({ format, version, database = 0, cluster }: Fields): Line {
   if (format !== FORMAT) throw new InvalidLine(`the format is ${quoted(format)}, not "${FORMAT}"`);
   if (!isCount(version) || version < VERSION.plain || version > VERSION.chunks) {
     throw new InvalidLine(
@@ -120,7 +127,7 @@ function parseHeader({ format, version, database = 0 }: Fields): Line {
   if (!isCount(database) || database >= DATABASES) {
     throw new InvalidLine(`"database" is ${quoted(database)}, but must be 0 to ${DATABASES - 1}`);
   }
-  return { kind: "header", database };
+  return { kind: "header", database, cluster: typeof cluster === "string" ? cluster : undefined };
 }
 
 function parseUser({ user }: Fields): Line {
@@ -149,31 +156,32 @@ function parseLeftOut({ leftOutKey, database, reason }: Fields): Line {
   return { kind: "left-out", key: { key: decodeBytes(leftOutKey, KEY_BYTES_MAX, '"leftOutKey"'), database, reason } };
 }
 
-function parseKey(fields: Fields): KeyLine {
+function parseKey(fields: Fields, decode: Decode): KeyLine {
   const { type = "string", expiresAtMs, chunks } = fields;
   if (!isValueType(type)) throw new InvalidLine(`the type ${quoted(type)} is not supported`);
-  const key = decodeBytes(fields["key"], KEY_BYTES_MAX, '"key"');
+  const key = decode(fields["key"], KEY_BYTES_MAX, '"key"');
   if (expiresAtMs !== undefined && !(typeof expiresAtMs === "number" && Number.isSafeInteger(expiresAtMs))) {
     throw new InvalidLine(`"expiresAtMs" is ${quoted(expiresAtMs)}, but must be a Unix time in whole milliseconds`);
   }
-  if (chunks === undefined) return { kind: "key", key, type, expiresAtMs, items: decodeItems(type, fields), chunks: 0 };
+  if (chunks === undefined)
+    return { kind: "key", key, type, expiresAtMs, items: decodeItems(type, fields, decode), chunks: 0 };
   if (!isCount(chunks) || chunks === 0 || "value" in fields) {
     throw new InvalidLine('"chunks" must be a positive whole number, on a line without "value"');
   }
   return { kind: "key", key, type, expiresAtMs, items: [], chunks };
 }
 
-const decodeParts = (parts: readonly unknown[]): Uint8Array[] =>
-  parts.map((part) => decodeBytes(part, ELEMENT_BYTES_MAX, 'an element of "value"'));
+const decodeParts = (parts: readonly unknown[], decode: Decode): Uint8Array[] =>
+  parts.map((part) => decode(part, ELEMENT_BYTES_MAX, 'an element of "value"'));
 
-function decodeItems(type: ValueType, { value, fieldsExpireAtMs }: Fields): Chunk {
-  if (type === "string") return [[decodeBytes(value, VALUE_BYTES_MAX, '"value"')]];
+function decodeItems(type: ValueType, { value, fieldsExpireAtMs }: Fields, decode: Decode): Chunk {
+  if (type === "string") return [[decode(value, VALUE_BYTES_MAX, '"value"')]];
   if (!Array.isArray(value) || value.length === 0 || value.length % partsPerItem(type) !== 0) {
     const contents = partsPerItem(type) === 2 ? "an even number of elements" : "elements";
     throw new InvalidLine(`"value" of a ${type} must be a non-empty array with ${contents}`);
   }
   if (type === "stream") return value.map(decodeStep);
-  const items = itemsOf(type, decodeParts(value));
+  const items = itemsOf(type, decodeParts(value, decode));
   if (type !== "hash" || fieldsExpireAtMs === undefined) return items;
   if (
     !Array.isArray(fieldsExpireAtMs) ||
@@ -188,7 +196,7 @@ function decodeItems(type: ValueType, { value, fieldsExpireAtMs }: Fields): Chun
 }
 
 function decodeStep(words: unknown): Item {
-  const step = Array.isArray(words) ? decodeParts(words) : [];
+  const step = Array.isArray(words) ? decodeParts(words, decodeBytes) : [];
   if (!isStep(step)) throw new InvalidLine(`${quoted(words)} is not a step of a stream`);
   return step;
 }

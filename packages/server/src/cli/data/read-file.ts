@@ -1,9 +1,10 @@
 import { SherdError } from "../../core/base/index.ts";
 import type { Extras } from "./extras.ts";
 import { type Input, openInput } from "./input.ts";
-import { InvalidLine } from "./json-bytes.ts";
+import { checkBytes, type Decode, decodeBytes, InvalidLine } from "./json-bytes.ts";
 import { type KeyLine, type Line, parseLine } from "./line.ts";
 import { linesOf } from "./lines.ts";
+import { PlainLineParser } from "./plain-line.ts";
 import { type DataRecord, LeftOut } from "./record.ts";
 import { ChunkedValue, type Value } from "./value.ts";
 
@@ -27,11 +28,30 @@ export async function checkExport(path: string): Promise<ExportSummary> {
   return readLines(input.open(), input.name, undefined);
 }
 
+/** Reads only the first line of an export, and returns the id of the cluster that it names. */
+export async function clusterOfExport(path: string): Promise<string | undefined> {
+  const input = await openInput(path);
+  try {
+    for await (const lines of linesOf(input.open(), input.name)) {
+      if (!lines.next()) continue;
+      const line = parseLine(lines.text());
+      if (line.kind === "header") return line.cluster;
+      break;
+    }
+  } catch (error) {
+    if (!(error instanceof InvalidLine)) throw error;
+  }
+  throw new SherdError("SHERD_EXPORT_LINE", `${input.name}: it is not an export that this sherd reads.`);
+}
+
 /** Delivers the contents of an export. A regular file is validated first; a pipe can be read only once. */
 export async function readInput(input: Input, handlers: ExportHandlers): Promise<ExportSummary> {
   if (input.isRepeatable) handlers.onChecked((await readLines(input.open(), input.name, undefined)).keys);
   return readLines(input.open(), input.name, handlers);
 }
+
+const parseUnlessBlank = (text: string, decode: Decode): Line | undefined =>
+  text.trim() === "" ? undefined : parseLine(text, decode);
 
 async function readLines(
   input: AsyncIterable<Buffer>,
@@ -39,17 +59,22 @@ async function readLines(
   handlers: ExportHandlers | undefined,
 ): Promise<ExportSummary> {
   const parser = new SectionParser(handlers !== undefined);
+  const decode = handlers === undefined ? checkBytes : decodeBytes;
   let last = 0;
   for await (const lines of linesOf(input, name)) {
-    for (const { number, text, cut } of lines) {
-      last = number;
+    const plain = new PlainLineParser(lines.bytes, handlers !== undefined);
+    while (lines.next()) {
       try {
-        parser.accept(parseLine(text));
+        const line = plain.parse(lines.start) ?? parseUnlessBlank(lines.text(), decode);
+        if (line === undefined) continue;
+        last = lines.number;
+        parser.accept(line);
       } catch (error) {
         if (!(error instanceof InvalidLine)) throw error;
+        last = lines.number;
         // An unfinished last line is reported as truncation below.
-        if (cut !== true || !(parser.isInSection || parser.expectsSection))
-          throw new SherdError("SHERD_EXPORT_LINE", `${name}:${number}: ${error.message}.`);
+        if (!lines.isCut || !(parser.isInSection || parser.expectsSection))
+          throw new SherdError("SHERD_EXPORT_LINE", `${name}:${last}: ${error.message}.`);
       }
     }
     if (parser.records.length > 0) await handlers?.take(parser.records.splice(0));

@@ -39,20 +39,23 @@ export interface NoSnapshot {
 /** The state of a whole sherd cluster at one moment, which its replicas keep until `close`. */
 export class Snapshot {
   readonly timeMs: number;
+  readonly cluster: string;
   /** Includes keys that have expired and were not deleted yet. */
   readonly keys: number;
   readonly #store: Store;
   readonly #id: string;
   readonly #shards: readonly Shard[];
   readonly #renewal: NodeJS.Timeout;
+  #isInUse = false;
 
-  private constructor(store: Store, [id, timeMs, , shards]: readonly RespValue[]) {
+  private constructor(store: Store, [id, timeMs, , shards, cluster]: readonly RespValue[]) {
     this.#store = store;
     this.#id = textOf(id);
     this.timeMs = Number(timeMs);
+    this.cluster = textOf(cluster);
     this.#shards = listOf(shards).map((shard) => shardOf(store, listOf(shard)));
     this.keys = this.#shards.flatMap(({ keyCounts }) => keyCounts).reduce((sum, count) => sum + count, 0);
-    this.#renewal = setInterval(() => void this.#changeLease("RENEW"), SNAPSHOT_RENEWAL_MS).unref();
+    this.#renewal = setInterval(() => this.#renew(), SNAPSHOT_RENEWAL_MS).unref();
   }
 
   static async open(store: Store): Promise<Snapshot | NoSnapshot> {
@@ -75,10 +78,23 @@ export class Snapshot {
     for (let database = 0; database < DATABASES; database += 1) {
       const shards = this.#shards.filter(({ keyCounts }) => keyCounts[database] !== 0);
       await runWorkers(shards, SHARDS_AT_ONCE_MAX, async (shard) => {
-        const reader = new ShardReader(this.#store, this.#id, shard, database);
+        const reader = new ShardReader(this.#store, this.#id, shard, database, () => this.keepAlive());
         await reader.read(this.timeMs, sink).finally(() => reader.disconnect());
       });
     }
+  }
+
+  /**
+   * Reports progress, as each read does. Without progress the lease is not renewed, because a process that hangs on its
+   * output would otherwise make the nodes keep old values for ever.
+   */
+  keepAlive(): void {
+    this.#isInUse = true;
+  }
+
+  #renew(): void {
+    if (this.#isInUse) void this.#changeLease("RENEW");
+    this.#isInUse = false;
   }
 
   async close(): Promise<void> {
@@ -116,9 +132,11 @@ class ShardReader {
   /** The index of the node that is asked first. */
   #node = 0;
   readonly #connections: Map<Address, RespConnection> = new Map();
+  readonly #onAttempt: () => void;
   #isEnded = false;
 
-  constructor(store: Store, id: string, shard: Shard, database: number) {
+  constructor(store: Store, id: string, shard: Shard, database: number, onAttempt: () => void) {
+    this.#onAttempt = onAttempt;
     this.#store = store;
     this.#shard = shard;
     this.#database = database;
@@ -180,6 +198,7 @@ class ShardReader {
 
   /** Asks one node after the other. The snapshot counts as lost if no node that is reachable may still have it. */
   async #askAny(command: Command): Promise<RespValue> {
+    this.#onAttempt();
     const { nodes } = this.#shard;
     let [lost, unavailable, failure]: [RespValue | undefined, RespValue | undefined, unknown] = [
       undefined,

@@ -3,6 +3,7 @@ import {
   addressName,
   ClientError,
   ClusterConnections,
+  type CommandResult,
   keySlot,
   parseClusterSlots,
   RespConnection,
@@ -17,7 +18,7 @@ import { openConnection } from "../target/resp.ts";
 import { describeBytes, sentence } from "../target/types.ts";
 import { COMMANDS_MAX, QUIET_RETRY_MS, REACH_TIMEOUT_MS } from "./limits.ts";
 import { type Command, fieldsOf, textOf } from "./replies.ts";
-import { Retrier, type RetryOptions } from "./retrier.ts";
+import { outageOf, Retrier, type RetryOptions } from "./retrier.ts";
 
 /**
  * - `sherd`: SCAN starts at any slot and returns the keys from there on.
@@ -32,6 +33,15 @@ interface Topology {
   readonly version: string | undefined;
   /** The leaders of the slots when the store was opened. Empty for a single server. */
   readonly slots: readonly SlotRange[];
+}
+
+/** One command of a batch. */
+export interface Call {
+  readonly key: Uint8Array;
+  readonly command: Command;
+  /** The number of attempts so far. */
+  sends: number;
+  result: CommandResult | undefined;
 }
 
 /** One database of a sherd, a Redis or a Redis Cluster. */
@@ -114,6 +124,37 @@ export class Store {
     return this.#retrier.run(() => {
       onSend?.();
       return this.#connections.callTogether(key, commands);
+    });
+  }
+
+  /**
+   * Like `call` for each of these independent commands, but with one promise and one socket write for each node. When it
+   * resolves, each result is a reply. Only the commands that meet an outage are sent again.
+   */
+  async callEach(calls: readonly Call[]): Promise<void> {
+    if (calls.length === 0) return;
+    let open = calls;
+    await this.#retrier.run(async () => {
+      await this.#sendEach(open);
+      const failed = open.filter(({ result }) => result instanceof ClientError || result instanceof RespError);
+      open = failed.filter(({ result }) => outageOf(result) !== undefined);
+      const fatal = failed.find(({ result }) => result instanceof ClientError && outageOf(result) === undefined);
+      if (fatal !== undefined) throw fatal.result;
+      return open[0]?.result;
+    });
+  }
+
+  #sendEach(calls: readonly Call[]): Promise<void> {
+    return new Promise((resolve) => {
+      let pending = calls.length;
+      for (const call of calls) {
+        call.sends += 1;
+        this.#connections.send(call.key, call.command, (result) => {
+          call.result = result;
+          pending -= 1;
+          if (pending === 0) resolve();
+        });
+      }
     });
   }
 

@@ -15,7 +15,7 @@ export async function writeLines(
   extras: Extras,
 ): Promise<{ readonly keys: number; readonly leftOut: LeftOut }> {
   const sections = new SectionWriter(write);
-  await write(headerLine(VERSION.plain, 0, new Date(), extras.snapshotAtMs));
+  await write(headerLine(VERSION.plain, 0, new Date(), extras));
   await fill(sections);
   await sections.end(extras);
   return { keys: sections.keys, leftOut: sections.leftOut };

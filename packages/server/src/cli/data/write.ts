@@ -1,14 +1,21 @@
-import { RespError } from "@sherd/client";
+import { RespError, type RespValue } from "@sherd/client";
 import { LEVEL_2_REQUEST_LIMITS, SherdError, STRING_BYTES_MAX, VALUE_BYTES_MAX } from "../../core/base/index.ts";
 import { Budget } from "./budget.ts";
-import { digestOf } from "./digest.ts";
-import { IN_FLIGHT_BYTES_MAX, KEY_COST_BYTES, SCRIPT_COMMAND_WORDS_MAX, UNSPOOLED_BYTES_MAX } from "./limits.ts";
+import { compare } from "./compare.ts";
+import { restoreCommand, setCommand } from "./create-command.ts";
+import {
+  IN_FLIGHT_BYTES_MAX,
+  KEY_COST_BYTES,
+  SCRIPT_COMMAND_WORDS_MAX,
+  UNSPOOLED_BYTES_MAX,
+  WRITE_BATCH_BYTES,
+} from "./limits.ts";
 import { Reader } from "./read.ts";
 import { type DataRecord, KeyTally, LeftOut, type LeftOutKey, type Sink } from "./record.ts";
-import { textOf } from "./replies.ts";
+import { type Command, textOf } from "./replies.ts";
 import { Source } from "./source.ts";
 import { type Outcome, storeStaged } from "./staging.ts";
-import type { Store } from "./store.ts";
+import type { Call, Store } from "./store.ts";
 import { ChunkedValue, disposeValue } from "./value.ts";
 
 /**
@@ -33,12 +40,7 @@ export interface Written {
 }
 
 /**
- * Servers before Redis 7 report expiry times relative to their clock, so the same time may read slightly differently.
- */
-export const EXPIRY_TOLERANCE_MS = 1_000;
-
-/**
- * Writes records to a store, several at a time. Each key appears atomically with its whole value and its expiry time.
+ * Writes records to a store, in batches. Each key appears atomically with its whole value and its expiry time.
  */
 export class Writer implements Sink {
   readonly written: Written = { stored: 0, existing: 0, expired: 0, differing: new KeyTally(), leftOut: new LeftOut() };
@@ -47,11 +49,14 @@ export class Writer implements Sink {
   /** Each database has its own connections, and a reader for comparing existing keys. */
   readonly #databases: Map<number, Promise<Reader>> = new Map();
   readonly #budget: Budget = new Budget(IN_FLIGHT_BYTES_MAX);
+  /** RESTORE creates a collection several times faster than a script does. Only sherd validates its payload fully. */
+  #usesRestore: boolean;
   #failure: unknown;
 
   private constructor(store: Store, existing: Existing) {
     this.#store = store;
     this.#existing = existing;
+    this.#usesRestore = store.topology.kind === "sherd";
   }
 
   static async open(store: Store, existing: Existing): Promise<Writer> {
@@ -67,21 +72,18 @@ export class Writer implements Sink {
 
   /** Resolves when all records are in flight. Rejects if an earlier record could not be stored. */
   async take(records: readonly DataRecord[]): Promise<void> {
-    for (const record of records) {
-      const { key, value } = record;
-      const bytes = value instanceof ChunkedValue ? Math.min(value.cost, UNSPOOLED_BYTES_MAX) : value.length;
-      const cost = KEY_COST_BYTES + key.length + bytes;
+    for (const { batch, cost } of batchesOf(records)) {
       await this.#budget.enter(cost);
       if (this.#failure !== undefined) {
         this.#budget.leave(cost);
         throw this.#failure;
       }
-      void this.#write(record)
+      void this.#writeBatch(batch)
         .catch((error: unknown) => {
           this.#failure ??= error;
         })
         .finally(() => {
-          disposeValue(value);
+          for (const { value } of batch) disposeValue(value);
           this.#budget.leave(cost);
         });
     }
@@ -109,35 +111,121 @@ export class Writer implements Sink {
     return reader;
   }
 
-  async #write(record: DataRecord, isRetry = false): Promise<void> {
-    const { written } = this;
-    if (record.expiresAtMs !== undefined && record.expiresAtMs <= Date.now()) {
-      written.expired += 1;
+  /** Most records need one command, and those are sent together. The others are written one by one at the same time. */
+  async #writeBatch(batch: readonly DataRecord[]): Promise<void> {
+    const reader = await this.#readerOf((batch[0] as DataRecord).database);
+    const nowMs = Date.now();
+    const [calls, others]: [RecordCall[], DataRecord[]] = [[], []];
+    for (const record of batch) {
+      const command = hasExpired(record, nowMs) ? undefined : this.#commandOf(record);
+      if (command === undefined) others.push(record);
+      else calls.push({ key: record.key, command, sends: 0, result: undefined, record });
+    }
+    await settleAll([this.#writeTogether(reader, calls), ...others.map((record) => this.#writeAlone(reader, record))]);
+  }
+
+  #commandOf(record: DataRecord): Command | undefined {
+    const { key, value } = record;
+    const replaces = this.#existing === "replace";
+    if (key.length > LEVEL_2_REQUEST_LIMITS.keyBytesMax) return undefined;
+    if (!(value instanceof ChunkedValue)) return setCommand(record, value, replaces);
+    return this.#usesRestore ? restoreCommand(record, value, replaces) : undefined;
+  }
+
+  async #writeTogether(reader: Reader, calls: readonly RecordCall[]): Promise<void> {
+    const { store } = reader.source;
+    await store.callEach(calls);
+    const [existing, refused]: [Sent[], DataRecord[]] = [[], []];
+    for (const call of calls) {
+      const { record, result } = call;
+      if (result === "OK") this.written.stored += 1;
+      else if (result === null || (result instanceof RespError && result.kind === "BUSYKEY")) existing.push(call);
+      else if (result instanceof RespError && record.value instanceof ChunkedValue) {
+        // The user or the cluster lacks RESTORE, or only this value does not suit it, such as a set with a member twice.
+        if (!result.message.includes("Bad data format")) this.#usesRestore = false;
+        refused.push(record);
+      } else throw store.failure("storing", record.key, result as RespValue);
+    }
+    await settleAll([this.#keep(reader, existing), ...refused.map((record) => this.#writeAlone(reader, record))]);
+  }
+
+  async #writeAlone(reader: Reader, record: DataRecord, isRetry = false): Promise<void> {
+    const { key, value } = record;
+    const { source } = reader;
+    if (hasExpired(record, Date.now())) {
+      this.written.expired += 1;
       return;
     }
-    const reader = await this.#readerOf(record.database);
-    const { key, value } = record;
     const reason =
-      (await whyKeyTooLong(key, reader.source.store)) ??
+      (await whyKeyTooLong(key, source.store)) ??
       (value instanceof ChunkedValue
-        ? (whyUnstorable(value, reader.source) ?? (await whyTooLarge(key, value, reader.source.store)))
+        ? (whyUnstorable(value, source) ?? (await whyTooLarge(key, value, source.store)))
         : undefined);
     if (reason !== undefined) return this.leaveOut({ ...record, reason });
 
-    let commits = 0;
-    const outcome = await storeRecord(reader.source.store, record, this.#existing === "replace", () => {
-      commits += 1;
+    let sends = 0;
+    const outcome = await storeRecord(source.store, record, this.#existing === "replace", () => {
+      sends += 1;
     });
-    if (outcome !== "exists") written[outcome] += 1;
-    else if (this.#existing === "skip") written.existing += 1;
-    else {
-      const comparison = await compare(reader, record);
+    if (outcome === "exists") await this.#keep(reader, [{ record, sends }], isRetry);
+    else this.written[outcome] += 1;
+  }
+
+  /** Counts the records whose keys the target already has, and compares them unless that is not wanted. */
+  async #keep(reader: Reader, existing: readonly Sent[], isRetry = false): Promise<void> {
+    const { written } = this;
+    if (this.#existing === "skip" || existing.length === 0) {
+      written.existing += existing.length;
+      return;
+    }
+    const gone: DataRecord[] = [];
+    const comparisons = await compare(
+      reader,
+      existing.map(({ record }) => record),
+    );
+    for (const [at, { record, sends }] of existing.entries()) {
       // After a lost reply, the key that exists may be the one that this writer stored.
-      if (comparison === "same") written[commits > 1 ? "stored" : "existing"] += 1;
-      else if (comparison === "gone" && !isRetry) await this.#write(record, true);
+      if (comparisons[at] === "same") written[sends > 1 ? "stored" : "existing"] += 1;
+      else if (comparisons[at] === "gone" && !isRetry) gone.push(record);
       else written.differing.add(record);
     }
+    await settleAll(gone.map((record) => this.#writeAlone(reader, record, true)));
   }
+}
+
+/** A record, and how often the command that creates its key was sent. */
+interface Sent {
+  readonly record: DataRecord;
+  readonly sends: number;
+}
+
+interface RecordCall extends Call {
+  readonly record: DataRecord;
+}
+
+const hasExpired = ({ expiresAtMs }: DataRecord, nowMs: number): boolean =>
+  expiresAtMs !== undefined && expiresAtMs <= nowMs;
+
+/** Rejects only when all work has ended, so that no write outlives its values or its share of the budget. */
+async function settleAll(work: readonly Promise<void>[]): Promise<void> {
+  for (const result of await Promise.allSettled(work)) if (result.status === "rejected") throw result.reason;
+}
+
+/** Splits the records into runs of one database that cost at most WRITE_BATCH_BYTES, unless they have a single record. */
+function* batchesOf(records: readonly DataRecord[]): Generator<{ batch: DataRecord[]; cost: number }> {
+  let [batch, cost]: [DataRecord[], number] = [[], 0];
+  for (const record of records) {
+    const { key, value, database } = record;
+    const bytes = value instanceof ChunkedValue ? Math.min(value.cost, UNSPOOLED_BYTES_MAX) : value.length;
+    const more = KEY_COST_BYTES + key.length + bytes;
+    if (batch.length > 0 && (cost + more > WRITE_BATCH_BYTES || batch[0]?.database !== database)) {
+      yield { batch, cost };
+      [batch, cost] = [[], 0];
+    }
+    batch.push(record);
+    cost += more;
+  }
+  if (batch.length > 0) yield { batch, cost };
 }
 
 /** The name and the id in the step of a stream entry do not count towards the entry's size limit. */
@@ -176,44 +264,15 @@ function whyUnstorable(value: ChunkedValue, { hasFieldExpiry }: Source): string 
   return undefined;
 }
 
-/** Encoding a word for every key would cost as much as the rest of its command. */
-const [SET, NX, PXAT] = [Buffer.from("SET"), Buffer.from("NX"), Buffer.from("PXAT")];
-
 async function storeRecord(
   store: Store,
   record: DataRecord,
   replaces: boolean,
   onCommit: () => void,
 ): Promise<Outcome> {
-  const { key, value, expiresAtMs } = record;
+  const { key, value } = record;
   if (value instanceof ChunkedValue) return storeStaged({ store, record, value, replaces, onCommit });
-  const expiry = expiresAtMs === undefined ? [] : [PXAT, Buffer.from(String(expiresAtMs))];
-  const reply = await store.call(key, [SET, key, value, ...expiry, ...(replaces ? [] : [NX])], onCommit);
+  const reply = await store.call(key, setCommand(record, value, replaces), onCommit);
   if (reply !== "OK" && reply !== null) throw store.failure("storing", key, reply);
   return reply === null ? "exists" : "stored";
-}
-
-/** Compares the record with what the store has under its key. */
-async function compare(reader: Reader, record: DataRecord): Promise<"same" | "different" | "gone"> {
-  let result: "same" | "different" | "gone" = "gone";
-  await reader.read([record.key], {
-    async take(records) {
-      const found = records[0] as DataRecord;
-      result = isSame(found, record) ? "same" : "different";
-      disposeValue(found.value);
-    },
-    async leaveOut() {
-      result = "different";
-    },
-  });
-  return result;
-}
-
-function isSame(one: DataRecord, other: DataRecord): boolean {
-  const isSameExpiry =
-    one.expiresAtMs === undefined || other.expiresAtMs === undefined
-      ? one.expiresAtMs === other.expiresAtMs
-      : Math.abs(one.expiresAtMs - other.expiresAtMs) <= EXPIRY_TOLERANCE_MS;
-  const nowMs = Date.now();
-  return isSameExpiry && digestOf(one.value, nowMs) === digestOf(other.value, nowMs);
 }

@@ -24,6 +24,7 @@ export {
   type Payload,
   payloadTypeOf,
 } from "./payload.ts";
+export { PlainPayloadWriter, sizeOfPlainPayload } from "./plain-payload.ts";
 export { type FileVisitor, isRdb, type KeyHeader, MAGIC_BYTES, readFile } from "./read-file.ts";
 export { valueTypeOf } from "./read-value.ts";
 export * from "./value.ts";

@@ -98,7 +98,8 @@ function describe(node: NodeApi, { id, timeMs, shards }: ClusterSnapshot): Reply
       addressesOf(node, group),
     ]),
   );
-  return array([bulkText(`${id.term}-${id.counter}`), integer(timeMs), integer(LEVEL_NEWEST), array(described)]);
+  const name = bulkText(`${id.term}-${id.counter}`);
+  return array([name, integer(timeMs), integer(LEVEL_NEWEST), array(described), bulkText(node.map.clusterId)]);
 }
 
 /** The cluster ports of the nodes that have a replica of the shard, the leader's first. */

@@ -1,0 +1,66 @@
+import { PlainPayloadWriter } from "../../core/rdb/index.ts";
+import { CHUNK_BYTES } from "./limits.ts";
+import type { DataRecord } from "./record.ts";
+import { type Command, textOf, type Word } from "./replies.ts";
+import type { ChunkedValue } from "./value.ts";
+
+/* The single commands that create a key with its value and its expiry time, and so are atomic without a script. */
+
+/** The reply is nil if the key exists and `replaces` is false. */
+export function setCommand({ key, expiresAtMs }: DataRecord, value: Uint8Array, replaces: boolean): Command {
+  const command: Word[] = ["SET", key, value];
+  if (expiresAtMs !== undefined) command.push("PXAT", String(expiresAtMs));
+  if (!replaces) command.push("NX");
+  return command;
+}
+
+/**
+ * The reply is BUSYKEY if the key exists and `replaces` is false. Returns undefined for a value that is large, is a
+ * stream, or has field TTLs or an unusual score.
+ */
+export function restoreCommand(record: DataRecord, value: ChunkedValue, replaces: boolean): Command | undefined {
+  const payload = payloadOf(value);
+  if (payload === undefined) return undefined;
+  const command: Word[] = ["RESTORE", record.key, String(record.expiresAtMs ?? 0), payload];
+  if (record.expiresAtMs !== undefined) command.push("ABSTTL");
+  if (replaces) command.push("REPLACE");
+  return command;
+}
+
+const writer = new PlainPayloadWriter();
+
+function payloadOf(value: ChunkedValue): Uint8Array | undefined {
+  const { type, chunkCount, widestItem, bytes } = value;
+  if (type === "string" || type === "stream" || chunkCount !== 1 || widestItem > 2 || bytes > CHUNK_BYTES)
+    return undefined;
+  const [items = []] = value.chunks();
+  writer.begin(type, items.length);
+  for (const item of items) {
+    writer.string(item[0] as Uint8Array);
+    if (type === "hash") writer.string(item[1] as Uint8Array);
+    if (type !== "zset") continue;
+    const score = scoreOf(item[1] as Uint8Array);
+    if (score === undefined) return undefined;
+    writer.score(score);
+  }
+  return Buffer.from(writer.end());
+}
+
+const DECIMAL = /^-?\d+(\.\d+)?(e[-+]?\d+)?$/;
+/** A double holds every integer with this many digits. */
+const EXACT_DIGITS_MAX = 15;
+
+/** Returns undefined for a text that ZADD might read differently or refuse. */
+function scoreOf(bytes: Uint8Array): number | undefined {
+  let integer = bytes.length > 0 && bytes.length <= EXACT_DIGITS_MAX ? 0 : -1;
+  for (let at = 0; at < bytes.length && integer >= 0; at += 1) {
+    const digit = (bytes[at] as number) - 0x30;
+    integer = digit >= 0 && digit <= 9 ? integer * 10 + digit : -1;
+  }
+  if (integer >= 0) return integer;
+  const text = textOf(bytes);
+  if (text === "inf" || text === "-inf") return Number(text.replace("inf", "Infinity"));
+  const score = DECIMAL.test(text) ? Number(text) : 0;
+  // ZADD refuses a number that overflows to infinity or underflows to zero.
+  return Number.isFinite(score) && score !== 0 ? score : undefined;
+}
