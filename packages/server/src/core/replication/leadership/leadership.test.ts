@@ -5,7 +5,7 @@ import type { ClusterMap } from "../cluster/index.ts";
 import type { Replica } from "../replica/index.ts";
 import { ClockSkewMonitor } from "./clock-skew.ts";
 import { LeaderEligibility } from "./leader-eligibility.ts";
-import { Leadership } from "./leadership.ts";
+import { Leadership, type LeadershipDependencies } from "./leadership.ts";
 import { Traffic } from "./traffic.ts";
 
 const G: GroupId = groupId(1);
@@ -18,6 +18,18 @@ interface World {
   readonly campaigns: GroupId[];
   readonly leadership: Leadership;
 }
+
+const steadyHints = (
+  eligibility: LeaderEligibility,
+  isUp: (node: NodeId) => boolean,
+): LeadershipDependencies["hints"] => ({
+  eligibility,
+  isUp,
+  isSteady: () => true,
+  isIneligible: () => false,
+  isOverloaded: () => false,
+  abstains: () => false,
+});
 
 /** One node of a group with three members: the preferred leader, or another node chosen by position. */
 function preferred(leaves?: true, place = 0): World {
@@ -36,14 +48,7 @@ function preferred(leaves?: true, place = 0): World {
     } as unknown as RaftCore,
     map: { current: { shards: [{ group: G, replicas: members }] } as unknown as ClusterMap },
     replicas: new Map([[G, replica as unknown as Replica]]),
-    hints: {
-      eligibility,
-      isUp: (node) => node === nodes[place] || up.has(node),
-      isSteady: () => true,
-      isIneligible: () => false,
-      isOverloaded: () => false,
-      abstains: () => false,
-    },
+    hints: steadyHints(eligibility, (node) => node === nodes[place] || up.has(node)),
     traffic: new Traffic(),
   });
   return { replica, up, eligibility, campaigns, leadership };
@@ -104,4 +109,53 @@ test("when a leader exits and no other node is eligible, they campaign one after
     }
   };
   expect(new Set([ticksOf(0), ticksOf(1)])).toEqual(new Set([2, 3]));
+});
+
+interface Work {
+  readonly sendsSnapshot?: true;
+  readonly isStaging?: true;
+  readonly isExportingSlots?: true;
+  readonly isCoordinator?: true;
+  readonly isResharding?: true;
+}
+
+test.each<[string, Work, boolean]>([
+  ["is idle", {}, true],
+  ["sends a snapshot", { sendsSnapshot: true }, false],
+  ["stages a large write", { isStaging: true }, false],
+  ["is the source of a move", { isResharding: true, isExportingSlots: true }, false],
+  ["coordinates a move", { isResharding: true, isCoordinator: true }, false],
+  ["takes no part in a move", { isResharding: true }, true],
+  ["was the source of a move that has ended", { isExportingSlots: true }, true],
+  ["coordinates while no slots move", { isCoordinator: true }, true],
+])("a leader that %s: whether it returns the leadership to the preferred replica", (_name, work, isReturned) => {
+  const replicas = nodes.map((node, at) => ({ node, replica: replicaId(at + 1) }));
+  const map = {
+    shards: [{ group: G, replicas }],
+    ...(work.isCoordinator && { coordinator: G }),
+    ...(work.isResharding && { reshard: { target: [] } }),
+  };
+  const leader = {
+    group: G,
+    id: replicaId(2),
+    leads: true,
+    serves: true,
+    applied: 7,
+    transfers: { running: work.sendsSnapshot },
+    requests: work,
+  };
+  const targets: number[] = [];
+  const raft = {
+    progress: () => [{ peer: 1, recentActive: true, matched: 7 }],
+    transferLeader: (_group: GroupId, to: number) => targets.push(to),
+  };
+  new Leadership({
+    self: nodes[1] as NodeId,
+    raft: raft as unknown as RaftCore,
+    map: { current: map as unknown as ClusterMap },
+    replicas: new Map([[G, leader as unknown as Replica]]),
+    hints: steadyHints(new LeaderEligibility(new ClockSkewMonitor()), () => true),
+    traffic: new Traffic(),
+  }).tick(0, 0);
+  expect(targets).toEqual(isReturned ? [1] : []);
 });

@@ -1,6 +1,13 @@
 import { type GroupId, mark, type NodeId, type ReplicaId, TICK_MS } from "../../base/index.ts";
 import { type PeerProgress, type RaftCore, Role } from "../../raft/index.ts";
-import { type CurrentMap, clusterSettingsOf, membersOf, preferredLeader, type ReplicaInfo } from "../cluster/index.ts";
+import {
+  type CurrentMap,
+  clusterSettingsOf,
+  coordinatorOf,
+  membersOf,
+  preferredLeader,
+  type ReplicaInfo,
+} from "../cluster/index.ts";
 import type { Replica } from "../replica/index.ts";
 import type { LeaderHints } from "./hints.ts";
 import type { Traffic } from "./traffic.ts";
@@ -156,12 +163,17 @@ export class Leadership {
     return source === undefined || !this.#deps.hints.isSteady(source) ? undefined : this.#mayAttract(source, group);
   }
 
+  /** Whether a change of the group's leader would restart a snapshot transfer, a large write or a move of slots. */
+  #hasLongWork({ group, transfers, requests }: Replica): boolean {
+    if (transfers.running || requests.isStaging) return true;
+    const map = this.#deps.map.current;
+    return map.reshard !== undefined && (group === coordinatorOf(map) || requests.isExportingSlots);
+  }
+
   #followTraffic(): void {
-    const { replicas, map, raft, traffic } = this.#deps;
-    // A change of leader would make a move of slots, a snapshot transfer or a large write start again.
-    if (map.current.reshard !== undefined) return;
+    const { replicas, raft, traffic } = this.#deps;
     for (const replica of replicas.values()) {
-      if (!replica.leads || replica.transfers.running || replica.requests.isStaging || this.#keeps(replica)) continue;
+      if (!replica.leads || this.#hasLongWork(replica) || this.#keeps(replica)) continue;
       const member = this.#memberWithTraffic(replica);
       if (member === undefined || !this.#canTakeOver(member, replica)) continue;
       mark("leadership: given to the node with the traffic");
@@ -174,7 +186,8 @@ export class Leadership {
   #balance(): void {
     const { self, replicas, map, raft } = this.#deps;
     for (const replica of replicas.values()) {
-      if (!replica.leads || this.#keeps(replica) || this.#memberWithTraffic(replica) !== undefined) continue;
+      if (!replica.leads || this.#hasLongWork(replica)) continue;
+      if (this.#keeps(replica) || this.#memberWithTraffic(replica) !== undefined) continue;
       const preferred = preferredLeader(map.current, replica.group);
       if (preferred === undefined || preferred.node === self || !this.#canTakeOver(preferred, replica)) continue;
       mark("leadership: given to the preferred replica");

@@ -136,6 +136,10 @@ export class ReadServer {
     return this.#fetching.size + this.#undecided.length + this.#decided.length + this.#locked.length + this.#waiting;
   }
 
+  get isExportingSlots(): boolean {
+    return this.#keyReads.exports.isActive;
+  }
+
   /** `stale` reads accept the local state however old it is, and judge expiry by the local clock. */
   serve(reads: readonly Rerouted[], stale: boolean): void {
     // The clock is read once for all reads. Reading it for each would cost as much as finding the row.

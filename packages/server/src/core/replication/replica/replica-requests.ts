@@ -77,6 +77,11 @@ export class ReplicaRequests {
     return this.proposals.isStaging;
   }
 
+  /** Whether the replica is the source of a move of slots, or was within the last minute. */
+  get isExportingSlots(): boolean {
+    return this.#serving.isExportingSlots;
+  }
+
   submitWrite(request: Request, args: readonly Uint8Array[]): void {
     this.#node.slotLoad.countRequest(request, args);
     this.proposals.add(request, args, this.#node.env, this.#replica.stateMachine.level);

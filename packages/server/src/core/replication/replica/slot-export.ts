@@ -249,6 +249,11 @@ export class SlotExports {
     this.#replica = replica;
   }
 
+  /** The coordinator has asked for a chunk within the last EXPORT_IDLE_MS. */
+  get isActive(): boolean {
+    return this.#current !== undefined;
+  }
+
   /** The state must include everything that was committed when the request arrived. */
   next(step: TransferStep, done: (reply: Reply) => void): void {
     const source = this.#replica.stateMachine.slotSource;
