@@ -43,6 +43,8 @@ export function markImmutable(bytes: Uint8Array): void {
   immutableBuffers.add(bytes.buffer);
 }
 
+export const isImmutable = (bytes: Uint8Array): boolean => immutableBuffers.has(bytes.buffer);
+
 /**
  * Returns true if the value is immutable and fills most of its buffer, so that the caller can retain it without a copy.
  */

@@ -2,6 +2,7 @@
  * Computes the CRC-32 of a large entry once. The entry is checked on its own in the WAL, and also as part of a WAL frame
  * and of a frame to each follower. zlib checks about 1 GB a second, which is ten times slower than copying.
  */
+import { isImmutable } from "./append-buffer.ts";
 import { REFERENCED_BYTES_MIN } from "./zero-copy-writer.ts";
 
 interface Checksummer {
@@ -37,11 +38,11 @@ function combine(first: number, second: number, secondBytes: number): number {
 const known: WeakMap<Uint8Array, number> = new WeakMap();
 
 /**
- * Returns `env.checksum(bytes, seed)`. A large array is read only the first time that this same array object is passed,
- * so the caller must never pass an array whose content has changed since.
+ * Returns `env.checksum(bytes, seed)`. A large array that was passed to `markImmutable` is read only once. Any other is
+ * read each time, because its memory may have been reused.
  */
 export function cachedChecksum(env: Checksummer, bytes: Uint8Array, seed = 0): number {
-  if (bytes.length < REFERENCED_BYTES_MIN) return env.checksum(bytes, seed);
+  if (bytes.length < REFERENCED_BYTES_MIN || !isImmutable(bytes)) return env.checksum(bytes, seed);
   let checksum = known.get(bytes);
   if (checksum === undefined) {
     checksum = env.checksum(bytes);

@@ -1,6 +1,12 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { crc32, PEER_FRAME_BYTES_TARGET, PEER_QUEUE_BYTES_MAX, UNSHARED_MESSAGE_BYTES_MIN } from "../base/index.ts";
+import {
+  crc32,
+  markImmutable,
+  PEER_FRAME_BYTES_TARGET,
+  PEER_QUEUE_BYTES_MAX,
+  UNSHARED_MESSAGE_BYTES_MIN,
+} from "../base/index.ts";
 import { MalformedPeerBytes } from "./codec.ts";
 import { eachMessage, FrameQueue, FrameReader } from "./frames.ts";
 import { PEER_FRAME_BYTES_MAX } from "./limits.ts";
@@ -195,6 +201,7 @@ test("a message with a lower queue limit is dropped where others are accepted, b
 
 test("a large part that is sent to several peers is checksummed once, and shares a frame with other messages", () => {
   const payload = Uint8Array.from({ length: 40_000 }, (_, at) => at * 7);
+  markImmutable(payload);
   const parts = [Uint8Array.of(1), payload, Uint8Array.of(2), payload];
   let checkedBytes = 0;
   const checksum = (bytes: Uint8Array, seed?: number): number => {

@@ -67,6 +67,11 @@ class Stored {
     }
   }
 
+  /** The head row's payload and all pages. */
+  allBytes(): Uint8Array[] {
+    return [this.#payload ?? new Uint8Array(0), ...this.pages.values()];
+  }
+
   drop(): void {
     this.#clear(valuePages(this.#payload as Uint8Array));
   }
@@ -248,4 +253,37 @@ test("the member hash is the one that release 0.2.0 stores", () => {
   const hash = new Uint8Array(6);
   hashMember(latin1Bytes("field"), hash, [1, 2]);
   expect([...hash]).toEqual([80, 169, 111, 183, 142, 225]);
+});
+
+test.each([1, 2, 3])("editing leaves in place gives the same bytes as copying them (seed %i)", (seed) => {
+  const int = randomOf(seed);
+  const shapes = [{ keyBytes: 1, leafBytes: [256, 1024, 4000][seed % 3] as number }];
+  const [copied, inPlace] = [new Stored(shapes), new Stored(shapes)];
+  for (let step = 0; step < 80; step += 1) {
+    // Few members make a command change one entry repeatedly. Many make it split leaves.
+    const members = [5, 60, 400][Math.min(2, step >> 4)] as number;
+    const changes = Array.from({ length: 1 + int(30) }, () => ({
+      member: int(members),
+      value: int(5) === 0 ? undefined : latin1Bytes(valueFrom(int, 300)),
+    }));
+    const apply = (tree: Tree): void => {
+      for (const { member, value } of changes) {
+        const [key, tail] = [Uint8Array.of(member % 7), latin1Bytes(String(member))];
+        if (!tree.seek(key, tail)) tree.insert(key, tail, value ?? NO_KEY);
+        else if (value === undefined) tree.remove();
+        else tree.replace(value);
+      }
+    };
+    copied.change(apply);
+    const before = inPlace.allBytes();
+    const textBefore = before.map(latin1);
+    inPlace.change((tree) => {
+      tree.editLeavesInPlace();
+      apply(tree);
+    });
+    expect(before.map(latin1), "the stored bytes stay as they are").toEqual(textBefore);
+    expect(inPlace.allBytes().map(latin1)).toEqual(copied.allBytes().map(latin1));
+    expect([...inPlace.pages.keys()]).toEqual([...copied.pages.keys()]);
+  }
+  expect(inPlace.pages.size).toBeGreaterThan(2);
 });

@@ -1,9 +1,20 @@
-import { expect, test } from "vitest";
+import { describe, expect, test } from "vitest";
 import { KEY_BYTES_MAX, keyspaceId, SLOT_COUNT, slot, utf8Bytes } from "../../../base/index.ts";
 import type { Row, RowHead } from "../types.ts";
 import { wordOf } from "./arena.ts";
 import type { KeyIndex } from "./key-index.ts";
-import { At, DELETED, expiryAt, Flag, keyAt, kindIn, payloadOf, sizeAt, versionAt } from "./row-layout.ts";
+import {
+  At,
+  CAPACITY_BYTES_MAX,
+  DELETED,
+  expiryAt,
+  Flag,
+  keyAt,
+  kindIn,
+  payloadOf,
+  sizeAt,
+  versionAt,
+} from "./row-layout.ts";
 import { ABSENT, COLD, type Frozen, Rows, UNKNOWN } from "./rows.ts";
 
 /** A seeded random generator. */
@@ -431,4 +442,70 @@ test("keys of every length up to the limit are told apart", () => {
       2 ** 52,
     ]);
   }
+});
+
+describe("values around the size at which they get their own buffer", () => {
+  const OWN_BUFFER_BYTES = 40 * 1024;
+  const LENGTHS = [8_188, 8_192, 32_768, OWN_BUFFER_BYTES - 1, OWN_BUFFER_BYTES, OWN_BUFFER_BYTES + 1];
+
+  function store() {
+    const rows = new Rows({ seeds: [1, 2], headValueBytesMax: 100, keyIndexBytesMax: PLENTY });
+    const keyIndex = rows.addKeyIndex(keyspaceId(1), true);
+    const find = (key: string): number => {
+      rows.key.readText(key);
+      return rows.find(keyIndex, 1);
+    };
+    const put = (key: string, length: number, byte: number): Row => {
+      const row: Row = { kind: 1, version: byte, expiresAtMs: 0, payload: new Uint8Array(length).fill(byte) };
+      find(key);
+      rows.put(keyIndex, 1, row);
+      return row;
+    };
+    /** Overwrites other keys until many blocks have been freed and reused, which also moves the live rows. */
+    const churn = (): Set<ArrayBufferLike> => {
+      const buffers = new Set<ArrayBufferLike>();
+      for (let round = 0; round < 200; round += 1) {
+        put("other", 30_000, 0xee);
+        buffers.add(rows.arena.of(find("other")).buffer);
+        while (rows.evict(1_000, PLENTY));
+      }
+      return buffers;
+    };
+    return { rows, keyIndex, find, put, churn };
+  }
+
+  test.each(LENGTHS)("%i bytes under the longest key survive the reuse of blocks", (length) => {
+    const { rows, find, put, churn } = store();
+    const key = "k".repeat(KEY_BYTES_MAX);
+    const row = put(key, length, 7);
+    const address = find(key);
+    expect(rows.payload(address)?.buffer === rows.arena.of(address).buffer).toBe(length < OWN_BUFFER_BYTES);
+    // The writes fill 25 blocks.
+    expect(churn().size).toBeLessThan(6);
+    check(rows.row(find(key)), row);
+  });
+
+  test.each(LENGTHS)("a reply keeps its %i bytes when the key is overwritten and blocks are reused", (length) => {
+    const { rows, find, put, churn } = store();
+    const row = put("k", length, 7);
+    rows.share(find("k"));
+    const replied = rows.row(find("k"));
+    put("k", length, 8);
+    churn();
+    check(replied, row);
+  });
+
+  test.each(LENGTHS)("%i bytes are edited in place only if a row can record their capacity", (length) => {
+    const { rows, keyIndex, find, put } = store();
+    const row = put("k", length, 7);
+    const next = put("next", 10, 9);
+    find("k");
+    const isEdited = rows.editInPlace(keyIndex, 1, length - 100, 7) !== undefined;
+    expect(isEdited).toBe(length <= CAPACITY_BYTES_MAX);
+    check(rows.row(find("k")), isEdited ? { ...row, payload: row.payload.subarray(100) } : row);
+    const unflushed: string[] = [];
+    rows.eachUnflushed((_keyIndex, block, at) => unflushed.push(keyAt(block, at)));
+    expect(unflushed.sort()).toEqual(["k", "next"]);
+    check(rows.row(find("next")), next);
+  });
 });
