@@ -41,7 +41,7 @@ export function chartOf(results: Results): string {
   }
   const grid = Array.from({ length: end / TICK + 1 }, (_, at) => at * TICK).flatMap((ratio) => [
     `<path d="M${xOf(ratio).toFixed(1)} ${TOP - 6}V${y + 4}" stroke="${ratio === 1 ? "#555" : "#e2e2e2"}"/>`,
-    text(xOf(ratio), TOP - 12, ratio === 1 ? "Valkey" : String(ratio), "middle"),
+    text(xOf(ratio), TOP - 12, ratio === 1 ? "1 = Valkey" : String(ratio), "middle"),
   ]);
   const legend = Object.entries(COLORS).flatMap(([system, color], at) => [
     bar(AXIS_TO - 110 + 70 * at, 14, BAR - 2, color),

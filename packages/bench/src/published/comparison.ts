@@ -12,6 +12,7 @@ import { LoadGenerator, type Measured, textOf, withLoad } from "../redis/load.ts
 import type { RedisServers } from "../redis/servers.ts";
 import type { Test } from "../redis/tests.ts";
 import { EtcdClient, type EtcdCluster } from "./etcd.ts";
+import { untilIdle } from "./idle.ts";
 import type { LoadResult, Round, Sample, Section, System } from "./results.ts";
 import { configure, leadersOf } from "./sherd.ts";
 
@@ -35,6 +36,10 @@ const MOVING_MS_MAX = 60_000;
 const POLL_SECONDS = 0.25;
 /** Long enough for the coordinator to follow its requests. */
 const ATTRACTING_SECONDS = 4;
+/** The longest wait for background work to end, as a multiple of the length of a sample. */
+const IDLE_WAIT_SAMPLES = 2;
+/** Filling the systems with large values leaves more background work than a sample does. */
+const FILL_WAIT_SAMPLES = 20;
 
 /** Returns random text, which compresses little. */
 const valueOf = (bytes: number): string => randomBytes(bytes).toString("base64").slice(0, bytes);
@@ -51,6 +56,8 @@ const get = (pipeline: number): Test => testOf("GET", pipeline, "GET", "key:{<ke
 /** One system under one load. */
 interface Runner {
   readonly processIds: readonly number[];
+  /** Runs before each sample, and is not measured. */
+  prepare?(): Promise<void>;
   run(seconds: number): Promise<Pick<Measured, "perSecond" | "p99Ms" | "operations">>;
 }
 
@@ -81,7 +88,9 @@ export class Comparison {
     for (const { runners } of routed) await runners.sherd?.run(2 * this.#plan.seconds);
     await this.#measure("cluster", routed);
     await this.#measureTransactions();
+    const startedMs = performance.now();
     await this.#gatherLeaders();
+    this.gatheringSeconds = rounded((performance.now() - startedMs) / 1_000);
     await this.#measure("plain", [
       ...[set(1), get(1)].map((test) => this.#withEtcd(this.#plain(test, CONNECTIONS, true), test, CONNECTIONS)),
       ...[set(16), get(16)].map((test) => this.#plain(test, CONNECTIONS, false)),
@@ -92,7 +101,6 @@ export class Comparison {
     );
     await configure(sherd, { "read-leases": "yes" });
     await this.#measure("single", [{ ...this.#plain(get(1), 1, true), name: "GET with read leases" }]);
-    if ((await leadersOf(sherd)).size > 1) process.stderr.write("warning: leaders have left the plain client's node\n");
     await configure(sherd, { "read-leases": "no", "leaders-follow-traffic": "no" });
     await this.#untilLeaders(sherd.names.length, () => delay(POLL_SECONDS * 1_000));
     await this.#measureLargeValues();
@@ -141,9 +149,7 @@ export class Comparison {
   async #gatherLeaders(): Promise<void> {
     const { sherd } = this.#systems;
     const load = LoadGenerator.plain(sherd.firstNode.respPort, this.#plan.keys);
-    const startedMs = performance.now();
     await this.#untilLeaders(1, () => load.measure(get(1), CONNECTIONS, POLL_SECONDS));
-    this.gatheringSeconds = rounded((performance.now() - startedMs) / 1_000);
   }
 
   /** Repeats `step` until this many nodes lead shards. */
@@ -168,6 +174,7 @@ export class Comparison {
       [testOf("GET of 32 KB", 1, "GET", "32k:{<key>}"), few],
     ];
     for (const [test, keys] of writes) await this.#fillClusters(test, keys);
+    await untilIdle(FILL_WAIT_SAMPLES * this.#plan.seconds);
     for (const tests of [reads, writes]) {
       await this.#measure(
         "large",
@@ -196,7 +203,8 @@ export class Comparison {
       return { processIds, run: (seconds) => load.measure(test, connections, seconds) };
     };
     const runners = {
-      sherd: runnerOf(sherd.firstNode.respPort, sherd.pids),
+      // The leaders leave the client's node if the other systems' turns take long.
+      sherd: { ...runnerOf(sherd.firstNode.respPort, sherd.pids), prepare: () => this.#gatherLeaders() },
       valkey: runnerOf(valkeyPair.port, valkeyPair.processIds()),
     };
     return { name: test.name, isHeadline, runners };
@@ -243,6 +251,8 @@ const counted = (result: LoopResult): LoopResult & { operations: number } => ({ 
 export const rounded = (value: number): number => Number(value.toFixed(2));
 
 async function sample(runner: Runner, seconds: number): Promise<Sample> {
+  await untilIdle(IDLE_WAIT_SAMPLES * seconds);
+  await runner.prepare?.();
   const cpuBefore = cpuSecondsOf(runner.processIds);
   const { perSecond, p99Ms, operations } = await runner.run(seconds);
   const cpuMicros = ((cpuSecondsOf(runner.processIds) - cpuBefore) * 1e6) / operations;

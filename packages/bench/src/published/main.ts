@@ -2,7 +2,7 @@
  * Measures sherd beside Valkey and etcd, stores the results, and generates from them the tables and the chart of
  * docs/run/performance.md and the table of the README. It needs valkey-server, valkey-cli and etcd on the PATH.
  *
- *   npm run bench -- published [--seconds 1.2] [--rounds 3] [--keys 100000] [--kills 7] [--out DIRECTORY]
+ *   npm run bench -- published [--seconds 1.2] [--rounds 3] [--kills 7] [--out DIRECTORY [--keys 100000]]
  *   npm run bench -- published --render
  *
  * - `--out` writes the files below that directory instead of into the repository.
@@ -10,6 +10,7 @@
  */
 import { execFileSync } from "node:child_process";
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { createRequire } from "node:module";
 import { loadavg, tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { parseArgs } from "node:util";
@@ -26,12 +27,14 @@ import { configure } from "./sherd.ts";
 
 /** Above this load average, the machine is too busy for figures that are to be published. */
 const LOAD_AVERAGE_MAX = 1;
+/** The text of the performance page states this number, and the key counts that follow from it. */
+const KEYS = "100000";
 
 const { values } = parseArgs({
   options: {
     seconds: { type: "string", default: "1.2" },
     rounds: { type: "string", default: "3" },
-    keys: { type: "string", default: "100000" },
+    keys: { type: "string" },
     kills: { type: "string", default: "7" },
     out: { type: "string" },
     render: { type: "boolean", default: false },
@@ -40,9 +43,12 @@ const { values } = parseArgs({
 const plan = {
   seconds: Number(values.seconds),
   rounds: wholeNumber("rounds", values.rounds, 1),
-  keys: wholeNumber("keys", values.keys, 1_000),
+  keys: wholeNumber("keys", values.keys ?? KEYS, 1_000),
 };
 if (!(plan.seconds > 0)) throw new RangeError("--seconds must be a positive number");
+if (values.keys !== undefined && values.out === undefined) {
+  throw new RangeError(`--keys needs --out, because the published pages describe ${KEYS} keys`);
+}
 const kills = wholeNumber("kills", values.kills, 1);
 const out = values.out ?? ROOT;
 
@@ -106,7 +112,14 @@ async function measureFailovers(): Promise<FailoverResult[]> {
   return [...sherd, await using(startEtcd, (etcd) => repeat("etcd", Math.min(kills, 3), () => etcdFailover(etcd)))];
 }
 
+/** Users run the bundle. After a compilation without bundling, `sherd` runs the slower unbundled modules. */
+function requireBundle(): void {
+  const build = createRequire(import.meta.url)(join(ROOT, "packages/server/bin/build.cjs")) as { folder(): string };
+  if (build.folder() !== "program") throw new Error("the server's bundle is missing or out of date: run npm run build");
+}
+
 async function measure(): Promise<Results> {
+  requireBundle();
   const loadAverage = rounded(loadavg()[0] as number);
   if (values.out === undefined && loadAverage > LOAD_AVERAGE_MAX) {
     throw new Error(`the load average is ${loadAverage}: wait until it is below ${LOAD_AVERAGE_MAX}, or use --out`);

@@ -58,10 +58,17 @@ function failoverTable({ failovers }: Results): string {
   return table(["", "median", "shortest", "longest", "kills"], rows);
 }
 
+/** The highest of the rounds' ratios of sherd to Valkey, divided by the lowest. */
+function spreadOf({ rounds }: LoadResult): number {
+  const ratios = rounds.map(({ sherd, valkey }) => sherd.perSecond / valkey.perSecond);
+  return Math.max(...ratios) / Math.min(...ratios);
+}
+
 function conditions({ versions, machine, seconds, loads }: Results): string {
   return [
     `These figures come from one run of sherd ${versions.sherd} on Node ${machine.node}, Valkey ${versions.valkey} and etcd ${versions.etcd}.`,
     `The machine has ${machine.processors} cores (${machine.model}). Each figure is the median of ${loads[0]?.rounds.length} rounds of ${seconds} s.`,
+    `The rounds are noisy: a load's highest and lowest ratio differ by a factor of ${median(loads.map(spreadOf)).toFixed(1)} in the median, and of ${Math.max(...loads.map(spreadOf)).toFixed(1)} at most.`,
   ].join("\n");
 }
 
@@ -86,7 +93,7 @@ export function partsOf(results: Results, chartFile: string): Record<string, str
   return {
     ...Object.fromEntries(sections.map((section) => [section, sectionTable(results, section)])),
     overview: `${conditions(results)}\n\n![The rates of sherd and etcd as shares of Valkey's](${chartFile})`,
-    gathering: `In this run, that took ${results.gatheringSeconds.toFixed(1)} s.`,
+    gathering: `The leaders had moved ${results.gatheringSeconds.toFixed(1)} s after the client's load began.`,
     failover: failoverTable(results),
     headlines: headlines(results),
   };
