@@ -41,7 +41,7 @@ const FAMILIES: readonly fc.Arbitrary<Command>[] = [
   types.hyperloglogs,
   types.geo,
   types.sorting,
-  // With a time in the past, Valkey's MSETEX stores keys that have expired, and reports them as set.
+  // With a time in the past, Valkey's MSETEX sends `expired` only at some later time.
   optionsOfValkey.filter((command) => command[0] !== "msetex" || !/ (ex|px)at 1\b/i.test(command.join(" "))),
   more,
 ];

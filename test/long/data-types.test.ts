@@ -1,9 +1,10 @@
 /** HyperLogLogs, geospatial indexes, SORT and the newer options on real nodes with five shards. */
+import { createHash } from "node:crypto";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { connect } from "@sherd/client";
-import { sherd } from "@sherd/testkit";
+import { freePorts, sherd } from "@sherd/testkit";
 import fc from "fast-check";
 import { beforeAll, beforeEach, expect, onTestFinished, test } from "vitest";
 import type { Command } from "../../packages/server/src/core/execution/commands/testing/random-commands.ts";
@@ -56,7 +57,7 @@ async function compare(program: string, tagged: readonly Command[]): Promise<voi
   const commands = tagged.map((command) => command.map((word) => word.replace(/^\{k\}/, "")));
   const askAll = (asker: Asker): Promise<string[]> => Promise.all(commands.map((command) => asker.ask(command)));
   const [ours, theirs] = await Promise.all([askAll(node), askAll(server.asker)]);
-  for (const [at, reply] of ours.entries()) expect(reply, `${at}: ${commands[at]?.join(" ")}`).toBe(theirs[at]);
+  for (const [at, reply] of ours.entries()) expect.soft(reply, `${at}: ${commands[at]?.join(" ")}`).toBe(theirs[at]);
 }
 
 test.skipIf(valkeyVersion() === undefined).each([
@@ -71,6 +72,74 @@ test.skipIf(valkeyVersion() === undefined).each([
 test.skipIf(redis8Version() === undefined)("a random pipeline gets the replies of Redis 8", () => {
   const onStreams = fc.sample(deletingWithPolicies, 4).flatMap((commands) => [["flushall"], ...commands]);
   return compare(REDIS_8, [...fc.sample(optionsOfRedis8, COMMANDS), ...onStreams]);
+});
+
+test.skipIf(valkeyVersion() === undefined)("the newer commands that a node answers get Valkey's replies", () => {
+  const lines = [
+    ...["", " redirect", " redirect other"].map((rest) => `client capa${rest}`),
+    ...[
+      "len large-request",
+      "reset large-reply",
+      "get 5 large-reply",
+      "get -2 slow",
+      "get x slow",
+      "get 1 other",
+      "len",
+    ].map((rest) => `commandlog ${rest}`),
+    ...[
+      "prefix a",
+      "bcast optin",
+      "optin optout",
+      "redirect 999999",
+      "redirect x",
+      "bcast prefix a prefix ab",
+      "noloop",
+    ].map((rest) => `client tracking on ${rest}`),
+    ...["caching yes", "tracking on bcast", "trackinginfo", "getredir", "tracking off", "caching no"].map(
+      (rest) => `client ${rest}`,
+    ),
+    "script load return(1)",
+    ...[createHash("sha1").update("return(1)").digest("hex"), "0".repeat(40), "short"].map(
+      (sha) => `script show ${sha}`,
+    ),
+  ];
+  return compare(
+    "valkey-server",
+    lines.map((line) => line.split(" ")),
+  );
+});
+
+test.skipIf(valkeyVersion() === undefined)("CLUSTERSCAN finds the keys that it finds in Valkey", async () => {
+  const busPort = `${(await freePorts(1))[0]}`;
+  const valkey = await open(
+    (await startRedis("valkey-server", ["--cluster-enabled", "yes", "--cluster-port", busPort])).port,
+  );
+  await ask("cluster addslotsrange 0 16383", valkey);
+  await expect.poll(() => ask("cluster info", valkey), { timeout: 15_000 }).toContain("cluster_state:ok");
+  const writes = Array.from({ length: 60 }, (_, at) => `${at % 3 === 0 ? "rpush" : "set"} {${at % 20}}k${at} v`);
+  await Promise.all([node, valkey].flatMap((asker) => writes.map((line) => ask(line, asker))));
+  const scan = async (asker: Asker, options: readonly string[]): Promise<string[]> => {
+    const found = new Set<string>();
+    let cursor = "0";
+    do {
+      const [next, keys] = (await asker.value(["clusterscan", cursor, ...options])) as [Uint8Array, Uint8Array[]];
+      for (const key of keys) found.add(Buffer.from(key).toString());
+      cursor = Buffer.from(next).toString();
+    } while (cursor !== "0");
+    return [...found].sort();
+  };
+  for (const options of [
+    "count 7",
+    "match *k1*",
+    "match {3}*",
+    "type list",
+    `slot ${await ask("cluster keyslot 3")}`,
+  ]) {
+    const expected = await scan(valkey, options.split(" "));
+    expect([options, await scan(node, options.split(" ")), expected.length > 0]).toEqual([options, expected, true]);
+  }
+  for (const rest of ["5", "0 slot 16384", "0 slot x", "0 count 0", "0 type other", "0 match", "0 slot 1 slot 2"])
+    expect.soft(await ask(`clusterscan ${rest}`), rest).toBe(await ask(`clusterscan ${rest}`, valkey));
 });
 
 test("SORT reads other shards in transactions, in scripts and through @sherd/client", async () => {

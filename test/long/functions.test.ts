@@ -1,6 +1,7 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
 import { RespConnection } from "@sherd/client";
 import { sherd } from "@sherd/testkit";
 import fc from "fast-check";
@@ -71,20 +72,37 @@ const callEverywhere = async (ask: Ask, name: string): Promise<Plain[]> => [
   ...new Set(await Promise.all("abcdefgh".split("").map((key) => ask("fcall", name, "1", key)))),
 ];
 
-test("libraries at their size limit reach new shards, and survive a restart of all nodes", TIMEOUT, async () => {
+test("libraries and scripts at their size limits reach new shards, and survive a restart", TIMEOUT, async () => {
   const cluster = await TestCluster.start({ shards: 1 });
   const ask = await connect(cluster);
   const large = (at: number): string => library(`large${at}`, at, 6 * 1024 * 1024);
   for (let at = 0; at < 5; at += 1) expect(await ask("function", "load", large(at))).toBe(`large${at}`);
   expect(await ask("function", "load", large(5))).toMatch(/^-ERR the function libraries would exceed 33554432 bytes/);
+  const shas: string[] = [];
+  for (let at = 0; at < 4; at += 1)
+    shas.push((await ask("script", "load", `return ${at} --${"x".repeat(8 * 1024 * 1024 - 16)}`)) as string);
+  expect(await ask("script", "load", `return 4 --${"x".repeat(1024)}`)).toMatch(/^-ERR .*scripts exceed/);
   const { httpPort } = cluster.firstNode;
-  const resharded = await sherd("cluster", "reshard", "--shards", "2", "--wait", "--http-port", `${httpPort}`);
+  let [isMoving, longestMs] = [true, 0];
+  const moving = sherd("cluster", "reshard", "--shards", "2", "--wait", "--http-port", `${httpPort}`).finally(() => {
+    isMoving = false;
+  });
+  while (isMoving) {
+    const fromMs = Date.now();
+    const replies = await Promise.all("abcdefghijklmnop".split("").map((key) => ask("set", key, "1")));
+    expect(new Set(replies)).toEqual(new Set(["OK"]));
+    longestMs = Math.max(longestMs, Date.now() - fromMs);
+    await sleep(100);
+  }
+  console.log(`The longest write during the move took ${longestMs} ms.`);
+  const resharded = await moving;
   expect(resharded, resharded.output).toMatchObject({ code: 0 });
   expect(await callEverywhere(ask, "large3")).toEqual([3]);
   await cluster.killAll();
   await cluster.startAll();
   const again = await connect(cluster, "node-2");
   expect(await callEverywhere(again, "large4")).toEqual([4]);
+  for (const key of ["a", "b"]) expect(await again("evalsha", shas[3] as string, "1", key)).toBe(3);
   const dump = (await again("function", "dump")) as string;
   expect([await again("function", "flush"), await again("function", "restore", dump)]).toEqual(["OK", "OK"]);
   expect(await callEverywhere(again, "large0")).toEqual([0]);

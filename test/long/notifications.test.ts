@@ -218,6 +218,8 @@ test("a cache learns of writes, of its scripts' keys, of flushes and of a lost l
   await writer.call(["MSET", ...values]);
   await cache.expectInvalidated(...MARKERS);
 
+  // Without NOLOOP, a key that a client has only written is not tracked.
+  await cache.ask("CLIENT TRACKING ON");
   const odd = 'a "\\\xff\n';
   await cache.call([
     "EVAL",
@@ -251,4 +253,31 @@ test("a cache learns of writes, of its scripts' keys, of flushes and of a lost l
     .toBe(true);
   await writer.ask("SET marker-1 2");
   await expect.poll(() => cache.invalidated.some((key) => key === "marker-1" || key === FLUSH)).toBe(true);
+});
+
+test("a tracked key is invalidated soon after its TTL, also behind many other expired keys", TIMEOUT, async () => {
+  const { nodes } = await start(1);
+  const writer = await Client.open(nodes[0]);
+  const cache = await Client.open(nodes[1], "CLIENT TRACKING ON");
+  /** Returns how long after `atMs` the cache was told. */
+  const lagOf = async (write: string, read: string, atMs: number): Promise<number> => {
+    await writer.ask(write.replace("TIME", `${atMs}`));
+    cache.invalidated = [];
+    await cache.ask(read);
+    const isTold = (): boolean => cache.invalidated.some((key) => key === FLUSH || key === read.split(" ")[1]);
+    await expect.poll(isTold, { timeout: 60_000, interval: 20 }).toBe(true);
+    return Date.now() - atMs;
+  };
+  const lags = {
+    "a short TTL": await lagOf("SET a 1 PXAT TIME", "GET a", Date.now() + 300),
+    "a longer TTL": await lagOf("SET b 1 PXAT TIME", "GET b", Date.now() + 3_000),
+    "a field": await lagOf("HSETEX h PXAT TIME FIELDS 1 f 1", "HGETALL h", Date.now() + 300),
+  };
+  const waveMs = Date.now() + 20_000;
+  const fill = "for i = 1, 10000 do redis.call('set', ARGV[1] .. i, 1, 'pxat', ARGV[2]) end";
+  for (let at = 0; at < 10; at += 1) await writer.call(["EVAL", fill, "0", `wave-${at}-`, `${waveMs}`]);
+  const behindWave = await lagOf("SET c 1 PXAT TIME", "GET c", Math.max(waveMs, Date.now() + 300) + 1);
+  console.log("milliseconds from expiry to invalidation:", { ...lags, "behind 100,000 keys": behindWave });
+  expect(Math.max(...Object.values(lags))).toBeLessThan(3_000);
+  expect(behindWave).toBeLessThan(6_000);
 });

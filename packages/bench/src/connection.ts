@@ -66,7 +66,7 @@ class FakeNode {
     return {
       id,
       mapIsCurrent: true,
-      keyChanges: { coversAll: false, covers: () => false, renew: () => {}, listen: () => {} },
+      keyChanges: { coversAll: false, covers: () => false, renew: () => {}, newWriter: () => "", listen: () => {} },
       requestLimits: REQUEST_LIMITS,
       largeRequests: LARGE_REQUEST_LIMITS,
       meter: { add: () => {} },

@@ -1,6 +1,6 @@
-import { KeyReports } from "sherd/core/execution/state-machine";
+import { KeyReports, NO_WRITER } from "sherd/core/execution/state-machine";
 import { ChangeReceiver } from "sherd/core/node";
-import { Tracking } from "sherd/core/service/tracking";
+import { Tracker, Tracking } from "sherd/core/service/tracking";
 import { replaceMethods } from "../node/index.ts";
 import type { Bug } from "./bug.ts";
 import { patched } from "./cross-shard-bugs.ts";
@@ -13,6 +13,32 @@ export const notificationBugs: readonly Bug[] = [
     name: "invalidation-overtakes-reply",
     what: "an invalidation that comes before the reply with the old value is not repeated after it",
     make: () => patched(Tracking, () => ({ mayBeOutdated: () => false })),
+    ...CACHES,
+    profile: "calm",
+    foundBySeed: 1n,
+  },
+  {
+    name: "invalidation-overtakes-write",
+    what: "with NOLOOP, an invalidation that comes before the reply to a write is not repeated after it",
+    make: () =>
+      patched(Tracking, ({ mayBeOutdated }) => ({
+        mayBeOutdated(bytes, key, since, author) {
+          return author === undefined && mayBeOutdated.call(this, bytes, key, since);
+        },
+      })),
+    ...CACHES,
+    profile: "calm",
+    foundBySeed: 1n,
+  },
+  {
+    name: "noloop-ignores-others",
+    what: "with NOLOOP, a client mistakes the writes of other such clients for its own",
+    make: () =>
+      patched(Tracker, () => ({
+        ignores(writer) {
+          return this.writer !== undefined && writer !== NO_WRITER;
+        },
+      })),
     ...CACHES,
     profile: "calm",
     foundBySeed: 1n,
@@ -43,9 +69,9 @@ export const notificationBugs: readonly Bug[] = [
     what: "every replica sends the keyspace events of a write",
     make: () =>
       patched(KeyReports, ({ beginWrite }) => ({
-        beginWrite(context, writer) {
+        beginWrite(context) {
           this.isProposer = true;
-          beginWrite.call(this, context, writer);
+          beginWrite.call(this, context);
         },
       })),
     ...CACHES,

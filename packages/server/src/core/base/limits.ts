@@ -152,6 +152,8 @@ export const FLUSH_AGE_MS = 60_000;
  * flush.
  */
 export const FLUSH_EXPIRED_AGE_MS = 5_000;
+/** Replaces FLUSH_EXPIRED_AGE_MS while clients wait to hear of expired keys. */
+export const FLUSH_REPORTED_AGE_MS = 1_000;
 /** Cached rows have 31-bit addresses that cover 16 GiB. That must include the rows that are being flushed. */
 export const ROW_CACHE_BYTES_MAX: number = 12 * 1024 * MIB;
 /** When only the header of a row is needed, a value up to this size stays in memory, and a larger one is dropped. */

@@ -146,10 +146,12 @@ export const MARKS = [
   "restore: value with pages",
   "strings: converted to pages",
   "strings: written as pages",
+  "tracking: expiry is late",
   "tracking: feed ended",
   "tracking: gap in a feed",
   "tracking: invalidation follows the reply",
   "tracking: keys evicted",
+  "tracking: own write failed",
   "tracking: too many changes",
   "upgrade: a level is raised",
 ] as const;

@@ -1,4 +1,4 @@
-import type { Reply } from "sherd/core/execution/commands";
+import { integer, type Reply } from "sherd/core/execution/commands";
 import { FEED_SILENCE_MS } from "sherd/core/node";
 import { Violation } from "../../world/index.ts";
 import { type Command, type Counters, DATABASE, PREFIX } from "./counters.ts";
@@ -23,14 +23,19 @@ interface Cached {
   staleMs: number;
 }
 
-/** Caches every counter that it reads until it is told to drop it, and checks that it is told in time. */
+/**
+ * Caches every counter that it reads until it is told to drop it, and checks that it is told in time. With NOLOOP it also
+ * caches the results of its own increments.
+ */
 export class CachingClient extends PushClient {
   readonly #mode: Mode;
+  readonly #isNoLoop: boolean;
   readonly #cache: Map<string, Cached> = new Map();
 
-  constructor(mode: Mode, counters: Counters) {
-    super(`cache-${mode}`, counters);
+  constructor(mode: Mode, isNoLoop: boolean, counters: Counters) {
+    super(`cache-${mode}${isNoLoop ? "-noloop" : ""}`, counters);
     this.#mode = mode;
+    this.#isNoLoop = isNoLoop;
     this.#check();
   }
 
@@ -39,14 +44,16 @@ export class CachingClient extends PushClient {
       ["select", DATABASE],
       [this.random.chance(0.5) ? "readonly" : "readwrite"],
       ["config", "set", "tracking-table-max-keys", this.random.pick(["8", "1000000", "1000000"])],
-      ["client", "tracking", "on", ...TRACKING[this.#mode]],
+      ["client", "tracking", "on", ...TRACKING[this.#mode], ...(this.#isNoLoop ? ["noloop"] : [])],
     ];
   }
 
   protected onReady(): void {
     const { connection } = this;
     this.counters.world.after(this.random.between(...THINK_MS), () => {
-      if (this.connection === connection && !this.isStopped) this.#read();
+      if (this.connection !== connection || this.isStopped) return;
+      if (this.#isNoLoop && this.random.chance(0.2)) this.#write();
+      else this.#read();
     });
   }
 
@@ -77,8 +84,10 @@ export class CachingClient extends PushClient {
     const kind = random.below(6);
     if (kind === 0) send([...caching, ["eval_ro", READ, "0", key]], store);
     // The reply of the read waits for that of the write.
-    else if (kind === 1) send([counters.increment(other), ...caching, ["get", key]], store);
-    else if (kind === 2) {
+    else if (kind === 1) {
+      this.send([counters.increment(other)], (reply) => this.#storeWritten(other, reply));
+      send([...caching, ["get", key]], store);
+    } else if (kind === 2) {
       send([...caching, ["mget", ...keys]], (values) => {
         for (const [at, one] of keys.entries()) this.#store(one, values[at]);
       });
@@ -87,14 +96,38 @@ export class CachingClient extends PushClient {
       // invalidation comes first.
       send([...caching, ["multi"], ["get", key], ...keys.map((one) => counters.increment(one)), ["exec"]], (items) => {
         store(items);
-        counters.acknowledge(key, items[1]);
+        for (const [at, one] of keys.entries()) this.#storeWritten(one, items[at + 1]);
       });
     } else send([...caching, ["get", key]], store);
   }
 
-  #store(key: string, value: Reply | undefined): void {
-    if (value?.type === "bulk" || value?.type === "nil")
-      this.#cache.set(key, { value: Number(textOf(value)), staleMs: 0 });
+  /** The client does not cache the result of a second increment by a script, so it must be told of that one. */
+  #write(): void {
+    const { counters, random } = this;
+    const key = counters.pick(random);
+    const commands = [counters.increment(key, random.chance(0.3))];
+    if (random.chance(0.5)) commands.push(counters.increment(key, true));
+    for (const [at, command] of commands.entries()) {
+      this.send([command], (reply) => {
+        if (at === 0) this.#storeWritten(key, reply);
+        else counters.acknowledge(key, reply);
+        if (at === commands.length - 1) this.onReady();
+      });
+    }
+  }
+
+  /** A value that has been read also shows the increments whose writers have got an error. */
+  #store(key: string, reply: Reply | undefined): void {
+    if (reply?.type !== "bulk" && reply?.type !== "nil") return;
+    const value = Number(textOf(reply));
+    this.counters.acknowledge(key, integer(value));
+    this.#cache.set(key, { value, staleMs: 0 });
+  }
+
+  /** After an error the cache stays as it is. */
+  #storeWritten(key: string, reply: Reply | undefined): void {
+    this.counters.acknowledge(key, reply);
+    if (this.#isNoLoop && reply?.type === "integer") this.#cache.set(key, { value: Number(reply.value), staleMs: 0 });
   }
 
   #check(): void {

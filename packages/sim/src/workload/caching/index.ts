@@ -22,7 +22,9 @@ export function counterClients(
   const counters = new Counters(world, hosts);
   return [
     ...["u1", "u2"].map((name) => new CounterWriter(name, counters, recorder)),
-    ...(["default", "optin", "bcast"] as const).map((mode) => new CachingClient(mode, counters)),
+    ...(["default", "bcast"] as const).map((mode) => new CachingClient(mode, true, counters)),
+    new CachingClient("optin", false, counters),
+    new CachingClient(world.random.stream("caching mode").pick(["default", "bcast"] as const), false, counters),
     new EventListener(counters, isCalm),
   ];
 }

@@ -3,7 +3,14 @@ import { decodeFunctions, encodeFunctions, InvalidRdb, openPayload } from "../..
 import { defineInternalCommand, type InternalCommand } from "./define.ts";
 import { type ErrorReply, err, quoted, wrongForm } from "./errors.ts";
 import { word } from "./keywords.ts";
-import { FUNCTION_FLAGS, LIBRARIES_BYTES_MAX, Libraries, type Library, sizeOfLibrary } from "./libraries.ts";
+import {
+  FUNCTION_FLAGS,
+  LIBRARIES_BYTES_MAX,
+  LIBRARY_IMAGES_BYTES_MAX,
+  Libraries,
+  type Library,
+  sizeOfLibrary,
+} from "./libraries.ts";
 import { array, bulk, bulkText, integer, mapOf } from "./replies.ts";
 import {
   type CommandContext,
@@ -28,6 +35,9 @@ const PATTERN_TOO_LONG = err(`the pattern is longer than ${PATTERN_BYTES_MAX} by
 const LIBRARIES_FULL = err(
   `the function libraries would exceed ${LIBRARIES_BYTES_MAX} bytes; nothing was done. FUNCTION DELETE drops those that nobody uses any more.`,
 );
+const IMAGES_FULL = err(
+  `the loaded function libraries would need more than ${LIBRARY_IMAGES_BYTES_MAX} bytes of Lua's memory; nothing was done. FUNCTION DELETE drops those that nobody uses any more.`,
+);
 
 /**
  * The first argument of a change says whether repeating it succeeds. Cluster clients send a change to every node, so
@@ -49,12 +59,12 @@ const changing =
   (change: Change): Handler =>
   (context, _, [repetition, ...args]) => {
     const store = context.scripts.libraries;
-    const libraries = store.lock();
+    const libraries = store.readToReplace();
     if (libraries === undefined || !chargeFor(context, libraries)) return NOT_RESIDENT;
     const result = change(context, libraries, args, repetition?.[0] === 1);
     if (result === NOT_RESIDENT || "type" in result) return result;
-    store.replace(result[0]);
-    return result[1];
+    const [next, reply] = result;
+    return store.replace(next) ? reply : NOT_RESIDENT;
   };
 
 const chargeFor = (context: CommandContext, libraries: Libraries): boolean => context.charge(libraries.bytes);
@@ -68,6 +78,7 @@ function merged(libraries: Libraries, added: Libraries): Libraries | Reply {
     const taken = functions.find(({ name }) => kept.find(name) !== undefined);
     if (taken !== undefined) return err(`Function ${taken.name} already exists`);
   }
+  if (kept.imageBytes + added.imageBytes > LIBRARY_IMAGES_BYTES_MAX) return IMAGES_FULL;
   return kept.bytes + added.bytes > LIBRARIES_BYTES_MAX ? LIBRARIES_FULL : new Libraries([...kept.all, ...added.all]);
 }
 

@@ -7,6 +7,11 @@ export const NO_WRITES_FLAG = 1;
 
 /** The maximum total size of all libraries. Every replica holds them in memory. */
 export const LIBRARIES_BYTES_MAX: number = 32 * 1024 * 1024;
+/**
+ * The maximum total size of the libraries' memory images. A node has room to cache them all, so a call never pays for
+ * loading a library again.
+ */
+export const LIBRARY_IMAGES_BYTES_MAX: number = 128 * 1024 * 1024;
 /** What a library and a function count in addition to their texts. This also limits their numbers. */
 const LIBRARY_OVERHEAD_BYTES = 1_024;
 const FUNCTION_OVERHEAD_BYTES = 256;
@@ -24,6 +29,8 @@ export interface Library {
   readonly code: Uint8Array;
   /** The SHA-1 of the source in hex. */
   readonly sha: string;
+  /** The size of Lua's memory after the library has been loaded. */
+  readonly imageBytes: number;
   /** In the order in which the library registers them. */
   readonly functions: readonly LibraryFunction[];
 }
@@ -45,11 +52,18 @@ export class Libraries {
   static readonly NONE: Libraries = new Libraries([]);
   /** Sorted by name. */
   readonly all: readonly Library[];
+  /** The size that LIBRARY_IMAGES_BYTES_MAX limits. */
+  readonly imageBytes: number;
   #byName: Map<string, Library> | undefined;
   #byFunction: Map<string, FoundFunction> | undefined;
 
   constructor(all: readonly Library[]) {
     this.all = all.toSorted((left, right) => (left.name < right.name ? -1 : 1));
+    this.imageBytes = all.reduce((bytes, { imageBytes }) => bytes + imageBytes, 0);
+  }
+
+  equals({ all }: Libraries): boolean {
+    return all.length === this.all.length && all.every(({ sha }, at) => sha === this.all[at]?.sha);
   }
 
   get functionCount(): number {
@@ -89,8 +103,8 @@ export class Libraries {
 export interface LibraryStore {
   /** `slot` is the one by which the command was routed. */
   read(slot: Slot): Libraries | undefined;
-  /** Reads the libraries in order to replace them. Only the coordinator can do that, because it locks all shards. */
-  lock(): Libraries | undefined;
-  /** `lock` must have succeeded. */
-  replace(libraries: Libraries): void;
+  /** Reads the libraries in order to replace them. Only the coordinator can do that. */
+  readToReplace(): Libraries | undefined;
+  /** Locks all shards, unless they have these libraries. After false, the handler must return `NOT_RESIDENT`. */
+  replace(libraries: Libraries): boolean;
 }

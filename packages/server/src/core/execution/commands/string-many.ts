@@ -2,8 +2,9 @@ import { type Slot, STRING_BYTES_MAX } from "../../base/index.ts";
 import { READS_NO_VALUE, RETURNS_VIEW } from "./costs.ts";
 import { defineCommands } from "./define.ts";
 import { err, SYNTAX_ERROR, wrongArity } from "./errors.ts";
-import { SET_WITH_TTL, SET_WITHOUT_TTL } from "./events/key-rules.ts";
+import { emitExpiredAtOnce, SET_WITH_TTL, SET_WITHOUT_TTL } from "./events/key-rules.ts";
 import { emits } from "./events/rules.ts";
+import type { EventRule } from "./events/types.ts";
 import { parseShortInteger } from "./integer-text.ts";
 import { valuesTooLong } from "./reply-errors.ts";
 import { expiryOf, type StringOptions, stringOptions } from "./string-options.ts";
@@ -117,6 +118,12 @@ function setAllWithOptions(
   return ONE;
 }
 
+const SETS_ALL: EventRule = (command) => {
+  if (optionsOf(command.args).form === undefined) return SET_WITHOUT_TTL(command);
+  const isInPast = command.reply === ONE && !command.changes.some(({ exists }) => exists);
+  return isInPast ? emitExpiredAtOnce(command, keysOfPairs(command.args)) : SET_WITH_TTL(command);
+};
+
 /** Commands on several strings at once. */
 export const stringManyCommands: readonly CommandSpec[] = defineCommands("string", [
   {
@@ -200,7 +207,7 @@ export const stringManyCommands: readonly CommandSpec[] = defineCommands("string
     keySpecs: [{ use: "OW update", at: 1, countedStep: 2 }],
     keyUses: ["OW update"],
     replies: ["integer"],
-    events: (command) => (optionsOf(command.args).form === undefined ? SET_WITHOUT_TTL : SET_WITH_TTL)(command),
+    events: SETS_ALL,
     check: checkSetAll,
     run: setAllWithOptions,
   },

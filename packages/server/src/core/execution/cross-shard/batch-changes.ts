@@ -3,10 +3,11 @@ import { NEVER_MS, newRow, type Row } from "../../storage/store/index.ts";
 import { type KeyEvent, type RowChange, slotOfKey } from "../commands/index.ts";
 import {
   type KeyVersion,
-  NO_CHAIN,
+  NO_WRITER,
   type SessionReply,
   type ShardChanges,
   type ValueChange,
+  type WriterId,
 } from "../state-machine/index.ts";
 import type { Batch, BatchDependencies } from "./batch.ts";
 import { valueName } from "./batch-rows.ts";
@@ -29,7 +30,7 @@ export interface ShardPart {
 class PartBuilder {
   readonly reads: KeyVersion[] = [];
   readonly rows: RowChange[] = [];
-  readonly writers: number[] = [];
+  readonly writers: WriterId[] = [];
   readonly events: KeyEvent[] = [];
   readonly values: ValueChange[] = [];
   readonly replies: SessionReply[] = [];
@@ -51,7 +52,7 @@ export function partsOf({ shards }: Pick<BatchDependencies, "shards">, batch: Ba
   for (const [entry, row] of rows.written) {
     if (row === null && entry.row === null) continue;
     at(entry.group).rows.push({ slot: entry.slot, key: entry.key, row: withoutMarker(row) });
-    if (rows.writers.size > 0) at(entry.group).writers.push(rows.writers.get(entry) ?? NO_CHAIN);
+    if (rows.writers.size > 0) at(entry.group).writers.push(rows.writers.get(entry) ?? NO_WRITER);
   }
   for (const { slot, valueId, pages, unlinked } of rows.values.values()) {
     at(shards.shardOf(slot)).values.push({ slot, valueId, pages: [...pages], unlinked: unlinked.flat() });

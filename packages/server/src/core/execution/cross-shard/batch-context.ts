@@ -4,7 +4,7 @@ import type { UnlinkedPage } from "../../storage/btree/index.ts";
 import type { FoundKey } from "../../storage/store/index.ts";
 import type { DatabaseChanges, Scripts } from "../commands/index.ts";
 import type { ScriptDependencies } from "../scripting/index.ts";
-import { Databases, type PageBudget, RowContext, ShardPages } from "../state-machine/index.ts";
+import { Databases, NO_WRITER, type PageBudget, RowContext, ShardPages } from "../state-machine/index.ts";
 import type { BatchRows } from "./batch-rows.ts";
 import type { RunningRequest, Shards } from "./types.ts";
 import type { UndoLog } from "./undo-log.ts";
@@ -87,6 +87,7 @@ export class BatchContext extends RowContext implements DatabaseChanges {
     const isUnexpired = super.isUnexpired(expiresAtMs);
     const { running } = this.#deps;
     if (isUnexpired && expiresAtMs > 0) running.validUntilMs = Math.min(running.validUntilMs, expiresAtMs);
+    if (!isUnexpired) running.writer = NO_WRITER;
     return isUnexpired;
   }
 

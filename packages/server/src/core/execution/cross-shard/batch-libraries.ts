@@ -11,6 +11,8 @@ import type { WholeKeyspace } from "./whole-keyspace.ts";
  */
 export interface LibraryCache {
   current?: VersionedLibraries | undefined;
+  /** All shards had the version of `current` when they were last locked. */
+  areShardsEqual?: boolean;
 }
 
 interface Dependencies {
@@ -38,18 +40,28 @@ export class BatchLibraries implements LibraryStore {
     return this.#changes.at(-1) ?? libraryCache.current?.libraries ?? this.#miss(running.home);
   }
 
-  /** Shards differ only if one has been recreated after a loss. A change starts from the newest version, and repairs that. */
-  lock(): Libraries | undefined {
+  /**
+   * Shards differ only if one has been recreated after a loss. A change starts from the newest version, and repairs that.
+   * Once all shards are known to have the same version, a change that fails or alters nothing needs no lock.
+   */
+  readToReplace(): Libraries | undefined {
     const { whole, libraryCache } = this.#deps;
+    if (libraryCache.areShardsEqual === true && !whole.isLocked) return this.read();
     if (!whole.require()) return undefined;
     const [group, version] = [...whole.libraryVersions].reduce((newest, one) => (one[1] > newest[1] ? one : newest));
-    return (libraryCache.current?.version ?? -1) < version ? this.#miss(group) : this.read();
+    const cached = libraryCache.current?.version ?? -1;
+    if (cached < version) return this.#miss(group);
+    libraryCache.areShardsEqual = [...whole.libraryVersions.values()].every((one) => one === cached);
+    return this.read();
   }
 
-  replace(libraries: Libraries): void {
-    const { shards, running, undo } = this.#deps;
+  replace(libraries: Libraries): boolean {
+    const { shards, running, undo, whole, libraryCache } = this.#deps;
+    if (libraryCache.areShardsEqual === true && this.read()?.equals(libraries) === true) return true;
+    if (!whole.require()) return false;
     for (const group of shards.all) running.written.add(group);
     undo.push(this.#changes, libraries);
+    return true;
   }
 
   #miss(source: GroupId): undefined {

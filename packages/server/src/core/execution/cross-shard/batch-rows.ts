@@ -1,7 +1,14 @@
 import { databaseOf, type Slot } from "../../base/index.ts";
 import type { UnlinkedPage } from "../../storage/btree/index.ts";
 import { NO_ROW, newRow, type Row, type RowHead, type RowKind } from "../../storage/store/index.ts";
-import { type CommandKeyspace, hasPayload, NO_CHAIN, pageNumberOf, valueIdOfPage } from "../state-machine/index.ts";
+import {
+  type CommandKeyspace,
+  hasPayload,
+  NO_WRITER,
+  pageNumberOf,
+  valueIdOfPage,
+  type WriterId,
+} from "../state-machine/index.ts";
 import { type CachedKey, type RowCache, valueIdOf } from "./row-cache.ts";
 import type { RunningRequest, Shards } from "./types.ts";
 import type { UndoLog } from "./undo-log.ts";
@@ -36,7 +43,7 @@ export class BatchRows implements CommandKeyspace {
   readonly used: CachedKey[] = [];
   readonly written: Map<CachedKey, Row | null> = new Map();
   /** See `ShardChanges.writers`. */
-  readonly writers: Map<CachedKey, number> = new Map();
+  readonly writers: Map<CachedKey, WriterId> = new Map();
   readonly values: Map<string, WrittenValue> = new Map();
   readonly flushed: number[] = [];
   /** By database, the keys that the batch has created minus those that it has deleted, since its last flush. */
@@ -159,7 +166,7 @@ export class BatchRows implements CommandKeyspace {
     const existed = before === undefined ? entry.row !== null && !this.flushed.includes(database) : before !== null;
     if (existed !== (row !== null))
       undo.set(this.addedKeys, database, (this.addedKeys.get(database) ?? 0) + (existed ? -1 : 1));
-    if (before === undefined ? running.writer !== NO_CHAIN : this.writers.has(entry)) {
+    if (before === undefined ? running.writer !== NO_WRITER : this.writers.has(entry)) {
       const isOnlyWriter = before === undefined || this.writers.get(entry) === running.writer;
       undo.set(this.writers, entry, isOnlyWriter ? running.writer : undefined);
     }

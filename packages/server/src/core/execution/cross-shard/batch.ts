@@ -12,7 +12,7 @@ import {
   runCommand,
 } from "../commands/index.ts";
 import { type Effect, type ScriptDependencies, ShardScripts } from "../scripting/index.ts";
-import { type CommandLimits, NO_CHAIN } from "../state-machine/index.ts";
+import { type CommandLimits, NO_WRITER } from "../state-machine/index.ts";
 import { BatchContext } from "./batch-context.ts";
 import { BatchLibraries, type LibraryCache } from "./batch-libraries.ts";
 import { BatchRows } from "./batch-rows.ts";
@@ -209,7 +209,6 @@ export class Batch {
     if (reply === NOT_RESIDENT) return this.#withoutEffect(running.hasMissed ? SPECULATIVE : this.#failure(), true);
     const bytes = replyBytes(reply);
     const { events } = this.context;
-    this.rows.writtenBytes += events?.bytes ?? 0;
     // The reply of a write is stored for retries, so it counts as written.
     const written = this.rows.writtenBytes - writtenBytes + (isWrite(request.spec) ? bytes : 0);
     const refusal = written > CROSS_SHARD_WRITE_BYTES_MAX ? WRITES_TOO_LARGE : this.#diskFullError(request);
@@ -217,6 +216,8 @@ export class Batch {
     // An EXEC that was aborted does not reply with an array.
     if (request.spec.commandsIn !== undefined && reply.type !== "array") return this.#withoutEffect(reply, true);
     this.#replyBytes += bytes;
+    // Events fill the batch, but they have a limit of their own and never make a request fail.
+    this.rows.writtenBytes += events?.bytes ?? 0;
     const effects = this.#engine.ran ? this.#engine.commit() : NO_EFFECTS;
     if (events !== undefined && events.dropped > 0) this.#deps.scripts.events?.send([], events.dropped);
     return {
@@ -229,7 +230,7 @@ export class Batch {
     };
   }
 
-  #execute({ spec, slot, args, seed, writer = NO_CHAIN }: BatchRequest): Reply | typeof NOT_RESIDENT {
+  #execute({ spec, slot, args, seed, writer = NO_WRITER }: BatchRequest): Reply | typeof NOT_RESIDENT {
     const { context } = this;
     assert(spec.run !== undefined, "the coordinator gets only commands that run on a shard");
     context.setClock(this.timeMs, this.timeMs);

@@ -1,7 +1,7 @@
 import type { GroupId, Slot } from "../../base/index.ts";
 import { type CommandSpec, type ErrorReply, type KeyEvent, type Reply } from "../commands/index.ts";
 import type { Effect } from "../scripting/index.ts";
-import { type CommandOrigin, NO_CHAIN } from "../state-machine/index.ts";
+import { type CommandOrigin, NO_WRITER, type WriterId } from "../state-machine/index.ts";
 
 /** One command, script or transaction of a batch. */
 export interface BatchRequest {
@@ -15,8 +15,7 @@ export interface BatchRequest {
   readonly seed: number;
   /** The client's own session, which the shard of `slot` keeps. */
   readonly clientOrigin: CommandOrigin | undefined;
-  /** The chain id of the client's writes, by which its node recognizes their invalidations. */
-  readonly writer?: number | undefined;
+  readonly writer?: WriterId | undefined;
   /** If this is set, the request does not run and gets this reply. */
   readonly fixedReply: Reply | undefined;
 }
@@ -53,8 +52,8 @@ export class RunningRequest {
   home: GroupId = 0 as GroupId;
   /** The version of the rows that it writes. */
   version = 0;
-  /** See `BatchRequest.writer`. */
-  writer: number = NO_CHAIN;
+  /** It becomes NO_WRITER when the request sees an expired key or field, of which its own client must be told too. */
+  writer: WriterId = NO_WRITER;
   /** Unknown keys are assumed not to exist. Otherwise they count as not in memory. */
   mayGuess = true;
   /** The request has needed something that must be fetched first, so this run does not count. */

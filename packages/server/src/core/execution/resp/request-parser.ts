@@ -149,10 +149,15 @@ export class RequestParser {
     return this.#argCount;
   }
 
+  /** The size of the command up to the end of its last argument. */
+  get receivedBytes(): number {
+    return this.#bounds[this.#argCount * 2 - 1] as number;
+  }
+
   /** Whether the command exceeds the limits of format level 2. */
   get isLarge(): boolean {
     const { argumentsMax, argumentBytesMax } = LEVEL_2_REQUEST_LIMITS;
-    return this.#argCount > argumentsMax || (this.#bounds[this.#argCount * 2 - 1] as number) > argumentBytesMax;
+    return this.#argCount > argumentsMax || this.receivedBytes > argumentBytesMax;
   }
 
   /** Stops accounting for the memory of the command, which the caller does from now on. Its arguments stay valid. */

@@ -1,5 +1,6 @@
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import { bytesEqual, LEVEL_3, latin1, latin1Bytes } from "../../base/index.ts";
+import { Libraries } from "../commands/index.ts";
 import { ScriptEngine } from "./engine.ts";
 import type { LoadedLibrary, LuaRuntime } from "./runtime.ts";
 import { readModule, testEngine } from "./testing/engine.ts";
@@ -18,7 +19,7 @@ test("a replica that has never seen a library builds the same image as the node 
   const lines: string[] = [];
   const loaded = load(busy, "local t = {[{}] = 1, [{}] = 2} redis.log(redis.LOG_NOTICE, 'loading')", lines);
   if ("type" in loaded) throw new Error("the library is valid");
-  expect(bytesEqual(newRuntime().imageOf(loaded.library), loaded.image)).toBe(true);
+  expect(bytesEqual(newRuntime().imageOf(loaded.library, loaded.library), loaded.image)).toBe(true);
   expect(lines).toEqual(["loading"]);
 });
 
@@ -45,4 +46,21 @@ test("a library whose name would not fit into the name of a system row is refuse
   };
   expect(named(240)).toHaveProperty("library");
   expect(named(241)).toMatchObject({ text: "Library names can be at most 240 characters long" });
+});
+
+test("a node builds the image of each library once, however large they are together, and drops replaced ones", () => {
+  const runtime = newRuntime();
+  const all = ["a", "b", "c", "d"].map((letter) => {
+    const loaded = load(runtime, `local large = '${letter}' for i = 1, 21 do large = large .. large end`);
+    if ("type" in loaded) throw new Error("the library is valid");
+    return loaded.library;
+  });
+  const libraries = new Libraries(all.slice(1));
+  expect(libraries.imageBytes).toBeGreaterThan(16 * 1024 * 1024);
+  const built = vi.spyOn(runtime, "loadLibrary");
+  for (const library of [...libraries.all, ...libraries.all]) runtime.imageOf(library, libraries);
+  expect(built).toHaveBeenCalledTimes(3);
+  runtime.imageOf(all[0]!, all[0]!);
+  runtime.imageOf(all[1]!, all[1]!);
+  expect(built).toHaveBeenCalledTimes(5);
 });

@@ -36,10 +36,11 @@ function readEach<Item>(input: ByteReader, read: () => Item): Item[] {
   return items;
 }
 
-export function writeLibrary(out: ByteWriter, { name, sha, code, functions }: Library): void {
+export function writeLibrary(out: ByteWriter, { name, sha, code, imageBytes, functions }: Library): void {
   out.block(latin1Bytes(name));
   out.block(latin1Bytes(sha));
   out.block(code);
+  out.u32(imageBytes);
   out.u32(functions.length);
   for (const one of functions) {
     out.block(latin1Bytes(one.name));
@@ -60,6 +61,7 @@ export const readLibrary = (input: ByteReader): Library => ({
   name: latin1(input.block()),
   sha: latin1(input.block()),
   code: input.block().slice(),
+  imageBytes: input.u32(),
   functions: readEach(input, () => readFunction(input)),
 });
 

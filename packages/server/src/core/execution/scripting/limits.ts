@@ -63,6 +63,8 @@ export const SPECULATIVE_ROWS_MAX = 512;
  * The size of the cache of compiled scripts. Each memory image takes at least 60 KiB, and 0.02 to 0.5 ms to recompile.
  */
 export const IMAGES_BYTES_MAX: number = 16 * MIB;
+/** The cache of library images exceeds the size of the present libraries by this much. */
+export const FORMER_IMAGES_BYTES_MAX: number = LIBRARY_IMAGE_BYTES_MAX;
 /**
  * An instance is dropped after a run that has touched more memory than this. WebAssembly has no other way to return
  * memory to the system. A new instance takes about a millisecond.

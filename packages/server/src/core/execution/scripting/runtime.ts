@@ -1,9 +1,11 @@
 import { assert } from "../../base/index.ts";
 import type { WorkMeter } from "../admission/index.ts";
-import { type ErrorReply, err, type Library, type Reply } from "../commands/index.ts";
+import { type ErrorReply, err, type Libraries, type Library, type Reply } from "../commands/index.ts";
 import { type Image, type LuaHost, LuaInstance, type Stopped } from "./instance.ts";
+import { LibraryImages } from "./library-images.ts";
 import { libraryHeaderOf, registeredFunctions } from "./library-source.ts";
 import {
+  FORMER_IMAGES_BYTES_MAX,
   IMAGES_BYTES_MAX,
   INSTANCE_KEPT_BYTES_MAX,
   LIBRARY_IMAGE_BYTES_MAX,
@@ -31,11 +33,6 @@ export interface Compiled extends Program {
   readonly shebang: Shebang;
   /** The source as a latin1 string, or undefined if the source is too long to be looked up by text. */
   readonly text: string | undefined;
-}
-
-interface CachedLibrary extends Program {
-  readonly sha: string;
-  readonly text?: undefined;
 }
 
 /** The outcome of running a library's top level, and the instructions that it has taken. */
@@ -89,13 +86,11 @@ export class LuaRuntime {
     progress: () => this.#meter?.step(),
   };
   #instance: LuaInstance | undefined;
-  /**
-   * The cache of compiled scripts and libraries, with the least recently used one first. No source is valid as both,
-   * because only a library has a name in its first line.
-   */
-  readonly #bySha: Map<string, Compiled | CachedLibrary> = new Map();
+  /** The cache of compiled scripts, with the least recently used one first. */
+  readonly #bySha: Map<string, Compiled> = new Map();
   readonly #byText: Map<string, Compiled> = new Map();
-  /** The total size of the cached images. */
+  readonly #libraryImages: LibraryImages = new LibraryImages();
+  /** The total size of the cached images of scripts. */
   imageBytes = 0;
 
   constructor(readModule: (file: string) => Uint8Array, latin1: (bytes: Uint8Array) => string, build: LuaBuild) {
@@ -115,12 +110,12 @@ export class LuaRuntime {
   /** Returns the compiled script if it is in the cache. */
   cached(sha: string): Compiled | undefined {
     const compiled = this.#bySha.get(sha);
-    if (compiled === undefined || !("shebang" in compiled)) return undefined;
+    if (compiled === undefined) return undefined;
     this.#used(compiled);
     return compiled;
   }
 
-  /** Compiles a library and runs its top level, whether or not it is cached. */
+  /** Compiles a library and runs its top level. This does not use the cache. */
   loadLibrary(code: Uint8Array, log: Commands["log"], meter?: WorkMeter): LoadedLibrary {
     const header = libraryHeaderOf(code);
     if ("type" in header) return { result: header, instructions: 0 };
@@ -138,19 +133,20 @@ export class LuaRuntime {
     const functions = registeredFunctions(replyOf(loaded.registered));
     if ("type" in functions) return { result: functions, instructions };
     const { image } = loaded;
-    if (!this.#bySha.has(sha)) this.#remember({ sha, image });
-    return { result: { library: { name: header.name, code: code.slice(), sha, functions }, image }, instructions };
+    const library = { name: header.name, code: code.slice(), sha, imageBytes: image.length, functions };
+    return { result: { library, image }, instructions };
   }
 
-  /** Returns the image of a library that has been loaded before, on any node. Its log lines are not repeated. */
-  imageOf({ sha, code }: Library, meter?: WorkMeter): Image {
-    const cached = this.#bySha.get(sha);
-    if (cached !== undefined) {
-      this.#used(cached);
-      return cached.image;
-    }
+  /**
+   * Returns the image of one of `libraries`, which has been loaded before, on any node. Its log lines are not repeated.
+   * The cache has room for all of `libraries`, and for the former versions that lagging replicas still call.
+   */
+  imageOf({ sha, code }: Library, libraries: Pick<Libraries, "imageBytes">, meter?: WorkMeter): Image {
+    const cached = this.#libraryImages.get(sha);
+    if (cached !== undefined) return cached;
     const { result } = this.loadLibrary(code, () => undefined, meter);
     assert("image" in result, "a library loads in the same way on every node");
+    this.#libraryImages.add(sha, result.image, libraries.imageBytes + FORMER_IMAGES_BYTES_MAX);
     return result.image;
   }
 
@@ -201,14 +197,14 @@ export class LuaRuntime {
     if ((this.#instance as LuaInstance).touchedBytes > INSTANCE_KEPT_BYTES_MAX) this.#instance = undefined;
   }
 
-  #used(compiled: Compiled | CachedLibrary): void {
+  #used(compiled: Compiled): void {
     // The LRU order is not maintained while the cache is less than half full.
     if (this.imageBytes < IMAGES_BYTES_MAX / 2) return;
     this.#bySha.delete(compiled.sha);
     this.#bySha.set(compiled.sha, compiled);
   }
 
-  #remember(compiled: Compiled | CachedLibrary): void {
+  #remember(compiled: Compiled): void {
     this.#bySha.set(compiled.sha, compiled);
     if (compiled.text !== undefined) this.#byText.set(compiled.text, compiled);
     this.imageBytes += compiled.image.length;

@@ -194,7 +194,7 @@ export class ShardScripts implements Scripts {
     return reply;
   }
 
-  /** Only the copy of the image is charged. Building it is not, because that depends on what the node has cached. */
+  /** Only the copy of the image is charged. A node builds it once, which FUNCTION LOAD has been charged for. */
   #runFunction(context: CommandContext, slot: Slot, call: ScriptCall): Reply | typeof NOT_RESIDENT {
     const libraries = this.libraries.read(slot);
     if (libraries === undefined || !context.charge(call.script.length)) return NOT_RESIDENT;
@@ -205,7 +205,7 @@ export class ShardScripts implements Scripts {
     const noWrites = ((library.functions[index] as LibraryFunction).flags & NO_WRITES_FLAG) !== 0;
     if (call.readOnly && !noWrites) return DECLARES_WRITES;
     const { engine, meter } = this.#lua();
-    const image = engine.at(context.level).imageOf(library, meter);
+    const image = engine.at(context.level).imageOf(library, libraries, meter);
     if (!context.charge(Math.floor(image.length / IMAGE_BYTES_PER_WORK_BYTE))) return NOT_RESIDENT;
     return this.#runTraced({ image, index }, context, slot, call, noWrites);
   }

@@ -43,7 +43,7 @@ export class CommandRunner {
     context.locks = this.#state.participant.held;
     context.pages.isReplySelfContained = spec.isReplySelfContained === true;
     scripts.begin(false);
-    context.reports.beginWrite(context, command.chain);
+    context.reports.beginWrite(context);
     const { args } = command;
     // A handler parses all its arguments before it touches a row.
     if (args.length > MANY_ARGUMENTS) context.meter.add(args.length * ARGUMENT_WORK_BYTES);

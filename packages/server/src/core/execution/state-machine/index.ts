@@ -26,7 +26,7 @@ export {
   initialSystemRows,
   waitingSystemRows,
 } from "./applied.ts";
-export type { ChangeObserver } from "./change-observer.ts";
+export { type ChangeObserver, NO_WRITER, type WriterId } from "./change-observer.ts";
 export {
   CLIENT_SESSION_LIMITS,
   type ClientSessionLimits,

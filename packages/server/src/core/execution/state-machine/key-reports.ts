@@ -10,8 +10,7 @@ import {
   recorderFor,
   runCommand,
 } from "../commands/index.ts";
-import type { ChangeObserver } from "./change-observer.ts";
-import { NO_CHAIN } from "./entry.ts";
+import { type ChangeObserver, NO_WRITER, type WriterId } from "./change-observer.ts";
 import type { ShardChanges } from "./two-phase/changes.ts";
 
 interface RecordingContext extends CommandContext {
@@ -23,23 +22,27 @@ export class KeyReports {
   /** Only the replica that proposed an entry sends its events and its scripts' messages, so that happens at most once. */
   isProposer = false;
   observer: ChangeObserver | undefined;
-  /** The chain id of the command that is being applied. */
-  writer: number = NO_CHAIN;
+  /** The writer of the command that is being applied. It is set only while there is an observer. */
+  writer: WriterId = NO_WRITER;
   readonly #sink: EventSink | undefined;
 
   constructor(sink?: EventSink) {
     this.#sink = sink;
   }
 
+  /** Whether a client may be waiting to hear of expired keys. */
+  get reportsExpiry(): boolean {
+    return this.observer !== undefined || this.#sink?.classes.includes("x") === true;
+  }
+
   /** Call before a write runs. */
-  beginWrite(context: RecordingContext, writer: number): void {
-    this.writer = writer;
+  beginWrite(context: RecordingContext): void {
     context.events = this.isProposer ? recorderFor(this.#sink) : undefined;
   }
 
   /** Call before a read runs. Its only event is `keymiss`. */
   beginRead(context: RecordingContext): void {
-    context.events = this.#sink?.classes.includes("m") === true ? recorderFor(this.#sink) : undefined;
+    context.events = this.#sink?.recordsMisses === true ? recorderFor(this.#sink) : undefined;
   }
 
   /** Call when the command has its reply. */
@@ -56,7 +59,7 @@ export class KeyReports {
     operation: Required<Pick<CommandSpec, "run" | "events">>,
     slot: Slot,
   ): Reply | typeof NOT_RESIDENT {
-    this.beginWrite(context, NO_CHAIN);
+    this.beginWrite(context);
     const reply = runCommand({ ...operation, keys: NO_KEYS, keyUses: [] }, context, slot, []);
     if (reply !== NOT_RESIDENT) this.send(context);
     return reply;
@@ -70,7 +73,7 @@ export class KeyReports {
     const { observer } = this;
     if (observer === undefined) return;
     if (flushes.length + swaps.length > 0) observer.allChanged();
-    for (const [at, { key }] of rows.entries()) observer.changed(key, writers?.[at] ?? NO_CHAIN);
+    for (const [at, { key }] of rows.entries()) observer.changed(key, writers?.[at] ?? NO_WRITER);
   }
 
   committed({ events = [] }: ShardChanges): void {

@@ -36,6 +36,7 @@ import {
   type Scripts,
   slotFor,
 } from "../commands/index.ts";
+import { NO_WRITER } from "./change-observer.ts";
 import { CommandBudget } from "./command-budget.ts";
 import type { CommandLimits } from "./command-limits.ts";
 import type { KeyCounts } from "./counts.ts";
@@ -330,7 +331,8 @@ export class RowContext extends CommandBudget implements CommandContext, PageBud
   /** Call before the change. Installed rows have been reported with their prepare, or are copies that a move makes. */
   #report(slot: Slot, key: Uint8Array, exists: boolean): void {
     this.events?.changing(slot, key, exists);
-    if (!this.#isInstalling) this.reports.observer?.changed(key, this.reports.writer);
+    // A write may remove an expired value, and its own client must be told of that too.
+    if (!this.#isInstalling) this.reports.observer?.changed(key, this.hasSeenExpiry ? NO_WRITER : this.reports.writer);
   }
 
   put(given: Slot, key: Uint8Array, row: Row): void {

@@ -22,12 +22,12 @@ export class ShardLibraries implements LibraryStore {
     return mayBeOutdated && context.referToCoordinator() ? undefined : libraries.current.libraries;
   }
 
-  lock(): undefined {
+  readToReplace(): undefined {
     this.#state().context.referToCoordinator();
     return undefined;
   }
 
-  replace(): void {
+  replace(): never {
     assert(false, "only the coordinator changes libraries");
   }
 }

@@ -13,7 +13,7 @@ import type { FoundKey, Keyspace, RowNeed } from "../../storage/store/index.ts";
 import { type CommandSpec, NOT_RESIDENT, type Reply } from "../commands/index.ts";
 import { type ScriptDependencies, ScriptTexts, ShardScripts, StoredLibraries } from "../scripting/index.ts";
 import { AppliedState, PLACES } from "./applied.ts";
-import type { ChangeObserver } from "./change-observer.ts";
+import { type ChangeObserver, NO_WRITER, type WriterId } from "./change-observer.ts";
 import type { SnapshotStep } from "./cluster-snapshot-format.ts";
 import { COMMAND_LIMITS } from "./command-limits.ts";
 import { CommandRunner, type RunnableSpec } from "./command-runner.ts";
@@ -304,6 +304,7 @@ export class ShardStateMachine implements StateMachine {
     for (let prefetched = 0; this.#hasNextCommand; prefetched -= 1) {
       if (prefetched <= 0) prefetched = prefetcher.warmCpuCacheForEntry(decoder);
       if (decoder.command.opcode === Opcode.runStaged) staging.resolve(decoder.command);
+      if (context.reports.observer !== undefined) context.reports.writer = this.#nextWriter(replies);
       const reply = this.#attempt(decoder.command, entry);
       if (reply === NOT_RESIDENT) {
         if (runner.transactions.isSuspended) return NO_ROWS;
@@ -321,6 +322,12 @@ export class ShardStateMachine implements StateMachine {
       if (context.level !== LEVEL_1 && pause?.() === true) return NO_ROWS;
     }
     return undefined;
+  }
+
+  /** A transaction that resumes no longer knows whether it has seen an expired key, so its own client is told too. */
+  #nextWriter(replies: ReplySink | undefined): WriterId {
+    if (this.#runner.transactions.isSuspended) return NO_WRITER;
+    return replies?.writerAt?.(this.applied.commandsApplied) ?? NO_WRITER;
   }
 
   /** Runs a command. If it was aborted for missing rows before, this run may read them with blocking reads. */

@@ -4,7 +4,7 @@ import type { FoundKey, RowNeed } from "../../storage/store/index.ts";
 import type { LargeReplyLimits } from "../admission/index.ts";
 import type { CommandSpec, NOT_RESIDENT, Reply } from "../commands/index.ts";
 import type { AppliedState } from "./applied.ts";
-import type { ChangeObserver } from "./change-observer.ts";
+import type { ChangeObserver, WriterId } from "./change-observer.ts";
 import type { ClientSessionLimits } from "./client-sessions.ts";
 import type { SnapshotStep } from "./cluster-snapshot-format.ts";
 import type { CommandLimits } from "./command-limits.ts";
@@ -38,6 +38,7 @@ export interface ShardLimits {
 /** Receives the replies of an entry, one for each command and in their order. */
 export interface ReplySink {
   reply(position: number, reply: Reply): void;
+  writerAt?(position: number): WriterId | undefined;
 }
 
 /** The key counts of one database. */

@@ -11,13 +11,14 @@ import { ChangeReceiver, FEED_SILENCE_MS } from "./change-receiver.ts";
 
 const LEADER = "leader" as NodeId;
 const STATUS = { stream: 5, sequence: 0, polledMs: 1_000, slots: [{ from: 0, to: SLOT_COUNT - 1 }] };
-const BATCH = { stream: 5, sequence: 1, isAllChanged: false, keys: [["a", 7] as const] };
+const BATCH = { stream: 5, sequence: 1, isAllChanged: false, keys: [["a", "n 7"] as const] };
 
-function covered() {
+function covered(self = "self" as NodeId) {
   const clock = { nowMs: 1_000 };
   const heard: string[] = [];
   const map = { current: { nodes: new Map() } } as unknown as CurrentMap;
-  const receiver = new ChangeReceiver({ env: { monotonicMs: () => clock.nowMs }, map, send: () => {} });
+  const env = { monotonicMs: () => clock.nowMs };
+  const receiver = new ChangeReceiver({ self, env, numbers: { next: () => 1 }, map, send: () => {} });
   receiver.renew();
   receiver.onStatus(LEADER, STATUS);
   expect(receiver.coversAll).toBe(true);
@@ -59,6 +60,10 @@ test("answers that come too late count as silence", () => {
   expect([heard, receiver.coversAll]).toEqual([["lost", "lost"], true]);
 });
 
+test("two nodes that have counted equally far have different writers", () => {
+  expect(covered().receiver.newWriter()).not.toBe(covered(LEADER).receiver.newWriter());
+});
+
 const EVENTS = {
   onKeyspaceChannels: false,
   onKeyeventChannels: true,
@@ -71,7 +76,10 @@ test.each<[KeyChangeMessage, string]>([
     { tag: MessageTag.feedStatus, status: STATUS },
     "3d 0500000000000000 0000000000000000 e803000000000000 01000000 0000 ff3f",
   ],
-  [{ tag: MessageTag.changes, batch: BATCH }, "3e 0500000000000000 0100000000000000 00 01000000 0100000061 07000000"],
+  [
+    { tag: MessageTag.changes, batch: BATCH },
+    "3e 0500000000000000 0100000000000000 00 01000000 0100000061 03000000 6e2037",
+  ],
   [{ tag: MessageTag.keyEvents, events: EVENTS }, "3f 02 01000000 03 03736574 0100000061"],
 ])("the message %# has the documented bytes", (message, hex) => {
   const bytes = encodeKeyChangeMessage(message);

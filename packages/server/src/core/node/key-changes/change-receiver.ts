@@ -1,5 +1,6 @@
 import { hashSlotOf, mark, type NodeId, SLOT_COUNT, type Slot, type SlotRange } from "../../base/index.ts";
 import type { Env } from "../../env/index.ts";
+import type { WriterId } from "../../execution/state-machine/index.ts";
 import type { CurrentMap } from "../../replication/cluster/index.ts";
 import {
   type ChangeBatch,
@@ -16,7 +17,7 @@ const POLL_MS = 500;
 export const FEED_SILENCE_MS = 2_000;
 
 export interface ChangeListener {
-  /** The keys are Latin-1 text, in any database. Each has the chain id of its write, or NO_CHAIN. */
+  /** The keys are Latin-1 text, in any database. */
   changed(keys: ChangeBatch["keys"]): void;
   /** Databases have been flushed or swapped. */
   allChanged(): void;
@@ -32,10 +33,14 @@ export interface KeyChanges {
   /** Whether a leader of the slot reports its changes to this node. */
   covers(slot: Slot): boolean;
   readonly coversAll: boolean;
+  /** Returns an id that no other write of the cluster has had. */
+  newWriter(): WriterId;
 }
 
 export interface ChangeReceiverDependencies {
+  readonly self: NodeId;
   readonly env: Pick<Env, "monotonicMs">;
+  readonly numbers: { next(): number };
   readonly map: CurrentMap;
   readonly send: (to: Iterable<NodeId>, message: KeyChangeMessage) => void;
 }
@@ -68,6 +73,10 @@ export class ChangeReceiver implements KeyChanges {
 
   covers(slot: Slot): boolean {
     return this.#covered[hashSlotOf(slot)] === 1;
+  }
+
+  newWriter(): WriterId {
+    return `${this.#deps.self} ${this.#deps.numbers.next()}`;
   }
 
   renew(): void {

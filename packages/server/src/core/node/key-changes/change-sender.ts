@@ -1,6 +1,11 @@
 import { type GroupId, keyOfMapKey, mapKeyOf, mark, type NodeId, type SlotRange } from "../../base/index.ts";
 import type { Env } from "../../env/index.ts";
-import { type ChangeObserver, NO_CHAIN, type StateMachine } from "../../execution/state-machine/index.ts";
+import {
+  type ChangeObserver,
+  NO_WRITER,
+  type StateMachine,
+  type WriterId,
+} from "../../execution/state-machine/index.ts";
 import { type KeyChangeMessage, MessageTag } from "../../replication/messages/index.ts";
 import type { Replica } from "../../replication/replica/index.ts";
 import { FEED_SILENCE_MS } from "./change-receiver.ts";
@@ -35,7 +40,7 @@ export class ChangeSender implements ChangeObserver {
   #stream: number;
   #sequence = 0;
   /** The keys that have changed in this iteration, by `mapKeyOf`, with their writers. */
-  readonly #pending: Map<string, number> = new Map();
+  readonly #pending: Map<string, WriterId> = new Map();
   #pendingBytes = 0;
   #isAllChanged = false;
 
@@ -44,12 +49,12 @@ export class ChangeSender implements ChangeObserver {
     this.#stream = deps.numbers.next();
   }
 
-  changed(key: Uint8Array, writer: number): void {
+  changed(key: Uint8Array, writer: WriterId): void {
     if (this.#pendingBytes > QUEUED_BYTES_MAX) return;
     const name = mapKeyOf(this.#deps.env.latin1(key));
     const earlier = this.#pending.get(name);
-    if (earlier === undefined) this.#pendingBytes += ITEM_BYTES + key.length;
-    this.#pending.set(name, earlier === undefined || earlier === writer ? writer : NO_CHAIN);
+    if (earlier === undefined) this.#pendingBytes += ITEM_BYTES + key.length + writer.length;
+    this.#pending.set(name, earlier === undefined || earlier === writer ? writer : NO_WRITER);
   }
 
   allChanged(): void {
@@ -87,7 +92,7 @@ export class ChangeSender implements ChangeObserver {
     this.#pending.clear();
     this.#pendingBytes = 0;
     this.#isAllChanged = false;
-    for (const keys of inMessages(changes, ([key]) => key.length)) {
+    for (const keys of inMessages(changes, ([key, writer]) => key.length + writer.length)) {
       this.#sequence += 1;
       const batch = { stream: this.#stream, sequence: this.#sequence, isAllChanged, keys };
       this.#deps.send(this.#subscribers.keys(), { tag: MessageTag.changes, batch });

@@ -30,6 +30,7 @@ export interface EventBroadcastDependencies {
  */
 export class EventBroadcast implements EventSink {
   classes = "";
+  recordsMisses = false;
   readonly #deps: EventBroadcastDependencies;
   #setting = "";
   #pending: (readonly KeyEvent[])[] = [];
@@ -39,6 +40,7 @@ export class EventBroadcast implements EventSink {
     const readSetting = (): void => {
       this.#setting = clusterSettingsOf(deps.map.current).notifyKeyspaceEvents;
       this.classes = eventClassesOf(this.#setting);
+      this.recordsMisses = this.classes.includes("m");
     };
     readSetting();
     deps.map.onChange(readSetting);

@@ -8,7 +8,7 @@
  *   told that changes have been lost.
  * - Nothing is recorded or sent while notifications are off and no node polls.
  *
- * This folder knows no clients. `service/pubsub` and `service/connection/tracking` do.
+ * This folder knows no clients. `service/pubsub` and `service/tracking` do.
  */
 
 export { type ChangeListener, ChangeReceiver, FEED_SILENCE_MS, type KeyChanges } from "./change-receiver.ts";

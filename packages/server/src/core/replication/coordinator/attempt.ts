@@ -21,10 +21,11 @@ import {
   PREPARE,
   PREPARE_CODEC,
   PREPARE_GROWING,
+  type Prepare,
   type SlotKey,
   VOTE_CODEC,
 } from "../../execution/state-machine/index.ts";
-import type { Call, Participants } from "./participants.ts";
+import { type Call, MESSAGE_BYTES_MAX, type Participants } from "./participants.ts";
 import type { Task } from "./tasks.ts";
 
 /** After this many rounds a batch is cut behind its valid requests, so that they do not wait for the others. */
@@ -228,13 +229,22 @@ export class Attempt {
     return true;
   }
 
+  /** Keyspace events are dropped if the message has no room for them. */
+  #encode(prepare: Prepare): Uint8Array {
+    const bytes = PREPARE_CODEC.encode(prepare);
+    const { events = [], ...changes } = prepare.changes;
+    if (bytes.length <= MESSAGE_BYTES_MAX || events.length === 0) return bytes;
+    this.#deps.scripts.events?.send([], events.length);
+    return PREPARE_CODEC.encode({ ...prepare, changes });
+  }
+
   *#prepare(): Task<AttemptOutcome> {
     const { timeMs, results } = this.batch;
     const validUntilMs = results.reduce((untilMs, one) => Math.min(untilMs, one.validUntilMs), Number.MAX_SAFE_INTEGER);
     const parts = [...partsOf(this.#deps, this.batch)];
     const calls = parts.map(([group, { reads, changes, mayGrow }]) => {
       this.joined.add(group);
-      const bytes = PREPARE_CODEC.encode({ batch: this.#options.id, timeMs, validUntilMs, reads, changes });
+      const bytes = this.#encode({ batch: this.#options.id, timeMs, validUntilMs, reads, changes });
       return { group, spec: mayGrow ? PREPARE_GROWING : PREPARE, args: [bytes] };
     });
     const encoded = yield* this.#call(calls);

@@ -1,6 +1,6 @@
 import { RespReplyParser, type RespValue } from "@sherd/client/protocol";
 import fc from "fast-check";
-import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { afterAll, beforeAll, describe, expect, test, vi } from "vitest";
 import { groupId, latin1Bytes, SLOT_COUNT, slot } from "../../base/index.ts";
 import { scaled } from "../../base/testing/scale.ts";
 import {
@@ -13,6 +13,7 @@ import {
 import { RedisOracle, valkeyVersion } from "../../execution/commands/testing/redis.ts";
 import { shown } from "../../execution/commands/testing/rows.ts";
 import { ReplyWriter } from "../../execution/resp/index.ts";
+import { LuaRuntime } from "../../execution/scripting/runtime.ts";
 import {
   comparable,
   functionSequences,
@@ -174,4 +175,44 @@ test("a cluster client may send the same change to every node, but not another s
     "OK",
   ]);
   expect(cluster.direct("fcall f 0")).toBe("1");
+});
+
+test("a change that fails or alters nothing involves no shard", () => {
+  const cluster = new TestCluster(2);
+  const code = library("f", "return 1");
+  load(cluster, code);
+  const asked: string[] = [];
+  for (const { group } of cluster.shards) cluster.failures.set(group, ({ name }) => void asked.push(name));
+  expect(load(cluster, code)).toBe('"f"');
+  expect(load(cluster, library("g", "return +"))).toContain("Error compiling function");
+  expect(shown(run(cluster, ["function", "load", code]))).toContain("already exists");
+  expect(shown(run(cluster, ["function", "delete", "g"]))).toContain("Library not found");
+  expect(asked).toEqual([]);
+  load(cluster, library("f", "return 2"));
+  expect(callEverywhere(cluster, "f")).toEqual(["2", "2", "2", "2"]);
+});
+
+test("loading the same library again repairs a shard that was recreated empty", () => {
+  const cluster = new TestCluster(2);
+  load(cluster, library("f", "return 1"));
+  cluster.shards[0] = new TestShard(groupId(1), (at) => cluster.shardOf(at).group, cluster.clock, 1);
+  cluster.failOver();
+  load(cluster, library("f", "return 1"));
+  expect(callEverywhere(cluster, "f")).toEqual(["1", "1", "1", "1"]);
+});
+
+test("libraries whose images would not fit into the cache together are refused", () => {
+  const cluster = new TestCluster(1);
+  const { loadLibrary } = LuaRuntime.prototype;
+  const inflated = vi.spyOn(LuaRuntime.prototype, "loadLibrary").mockImplementation(function (
+    this: LuaRuntime,
+    ...args
+  ) {
+    const loaded = loadLibrary.apply(this, args);
+    if ("library" in loaded.result) Object.assign(loaded.result.library, { imageBytes: 64 * 1024 * 1024 });
+    return loaded;
+  });
+  const replies = ["f", "g", "h"].map((name) => load(cluster, library(name, "return 1")));
+  inflated.mockRestore();
+  expect(replies).toEqual(['"f"', '"g"', expect.stringContaining("more than 134217728 bytes of Lua's memory")]);
 });

@@ -30,7 +30,7 @@ const CONTENDED_MS = 1_000;
 const DISK_FULL_MS = 1_000;
 const NO_SLOT = toSlot(0);
 /** Links and logs take no larger message. The rest is left for headers. */
-const MESSAGE_BYTES_MAX: number = ASSEMBLED_BYTES_MAX - 1024;
+export const MESSAGE_BYTES_MAX: number = ASSEMBLED_BYTES_MAX - 1024;
 const MESSAGE_TOO_LARGE = err(
   `the keys that the request uses in one shard, and its changes there, exceed ${MESSAGE_BYTES_MAX} bytes`,
 );

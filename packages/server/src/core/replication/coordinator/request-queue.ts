@@ -1,7 +1,7 @@
 import { COORDINATED_MS_MAX, mark, utf8 } from "../../base/index.ts";
 import { errorReply, type Reply } from "../../execution/commands/index.ts";
 import type { BatchRequest } from "../../execution/cross-shard/index.ts";
-import { type CommandOrigin, type Decisions, REFUSE } from "../../execution/state-machine/index.ts";
+import { type CommandOrigin, type Decisions, REFUSE, type WriterId } from "../../execution/state-machine/index.ts";
 import type { Request, Rerouted } from "../replica/index.ts";
 
 const MIB = 1024 * 1024;
@@ -27,7 +27,7 @@ export class QueuedRequest implements BatchRequest, Rerouted {
   readonly arrivedMs: number;
   readonly seed: number;
   readonly bytes: number;
-  readonly writer: number | undefined;
+  readonly writer: WriterId | undefined;
   readonly clientOrigin: CommandOrigin | undefined;
   /** The session in which a node has forwarded the request. The coordinator's group keeps it. */
   readonly nodeOrigin: CommandOrigin | undefined;
@@ -41,7 +41,7 @@ export class QueuedRequest implements BatchRequest, Rerouted {
     this.args = args;
     this.arrivedMs = arrivedMs;
     this.seed = seed;
-    this.writer = request.chain;
+    this.writer = request.writer;
     this.bytes = args.reduce((bytes, { length }) => bytes + length, 0);
     this.clientOrigin = origin?.isFromClient === true ? origin : undefined;
     this.nodeOrigin = origin?.isFromClient === true ? undefined : origin;

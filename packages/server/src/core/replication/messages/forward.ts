@@ -3,6 +3,8 @@ import {
   ByteWriter,
   type GroupId,
   groupId,
+  latin1,
+  latin1Bytes,
   type ReplicaId,
   replicaId,
   type Slot,
@@ -27,6 +29,7 @@ import {
   NO_CHAIN,
   NO_SESSION,
   slotField,
+  type WriterId,
 } from "../../execution/state-machine/index.ts";
 import { MessageTag } from "./tags.ts";
 
@@ -45,6 +48,7 @@ export interface Forward {
   readonly traced?: boolean | undefined;
   /** See `Request.chain`. */
   readonly chain?: number | undefined;
+  readonly writer?: WriterId | undefined;
   /** See `Request.confirmation`. */
   readonly confirmation?: { readonly replica: ReplicaId; readonly term: Term } | undefined;
 }
@@ -98,12 +102,15 @@ const written = (out: ByteWriter): Uint8Array => (out === short ? smallCopy(out.
 const FORWARD_TRACED = 1;
 const FORWARD_CHAINED = 2;
 const FORWARD_CONFIRMED = 4;
+const FORWARD_WRITER = 8;
 
-/** The size of all fields except the arguments. */
+/** The size of all fields except the arguments and the writer's id. */
 const FORWARD_OVERHEAD_BYTES = 72;
 
 export function encodeForward(forward: Forward): Uint8Array {
-  const out = writerFor(forward.args.reduce((bytes, { length }) => bytes + 4 + length, FORWARD_OVERHEAD_BYTES));
+  const { chain = NO_CHAIN, confirmation, writer } = forward;
+  const overheadBytes = FORWARD_OVERHEAD_BYTES + (writer?.length ?? 0);
+  const out = writerFor(forward.args.reduce((bytes, { length }) => bytes + 4 + length, overheadBytes));
   out.u8(MessageTag.forward);
   out.u64(forward.id);
   out.u32(forward.group);
@@ -116,16 +123,17 @@ export function encodeForward(forward: Forward): Uint8Array {
   encodeCommandArgs(out, forward.args);
   encodeDatabase(out, forward.slot);
   // Older versions do not read this far.
-  const { chain = NO_CHAIN, confirmation } = forward;
   let flags = forward.traced === true ? FORWARD_TRACED : 0;
   if (chain !== NO_CHAIN) flags |= FORWARD_CHAINED;
   if (confirmation !== undefined) flags |= FORWARD_CONFIRMED;
+  if (writer !== undefined) flags |= FORWARD_WRITER;
   if (flags !== 0) out.u8(flags);
   if (chain !== NO_CHAIN) out.u32(chain);
   if (confirmation !== undefined) {
     out.u64(confirmation.replica);
     out.u64(confirmation.term);
   }
+  if (writer !== undefined) out.block(latin1Bytes(writer));
   return written(out);
 }
 
@@ -152,7 +160,8 @@ export function decodeForward(input: ByteReader): Forward {
   const chain = (flags & FORWARD_CHAINED) === 0 ? undefined : input.u32();
   const confirmation =
     (flags & FORWARD_CONFIRMED) === 0 ? undefined : { replica: replicaId(input.u64()), term: toTerm(input.u64()) };
-  return { id, group, opcode, slot, origin, client, args, traced, chain, confirmation };
+  const writer = (flags & FORWARD_WRITER) === 0 ? undefined : latin1(input.block());
+  return { id, group, opcode, slot, origin, client, args, traced, chain, confirmation, writer };
 }
 
 export function encodeForwardReply(message: ForwardReply): Uint8Array {

@@ -2,7 +2,7 @@
 
 import { type ByteReader, ByteWriter, latin1, latin1Bytes, SLOT_COUNT, type SlotRange } from "../../base/index.ts";
 import type { KeyEvent } from "../../execution/commands/index.ts";
-import { readKeyEvents, writeKeyEvents } from "../../execution/state-machine/index.ts";
+import { readKeyEvents, type WriterId, writeKeyEvents } from "../../execution/state-machine/index.ts";
 import { MessageTag } from "./tags.ts";
 
 export interface KeyEventBatch {
@@ -30,8 +30,8 @@ export interface FeedStatus extends FeedPosition {
 export interface ChangeBatch extends FeedPosition {
   /** Databases have been flushed or swapped. */
   readonly isAllChanged: boolean;
-  /** The keys as Latin-1 text, each with the chain id of its write. */
-  readonly keys: readonly (readonly [key: string, writer: number])[];
+  /** The keys as Latin-1 text, each with its writer. */
+  readonly keys: readonly (readonly [key: string, writer: WriterId])[];
 }
 
 export type KeyChangeMessage =
@@ -93,13 +93,13 @@ function writeBatch(out: ByteWriter, { stream, sequence, isAllChanged, keys }: C
   out.u32(keys.length);
   for (const [key, writer] of keys) {
     out.block(latin1Bytes(key));
-    out.u32(writer);
+    out.block(latin1Bytes(writer));
   }
 }
 
 function readBatch(input: ByteReader): ChangeBatch {
   const [stream, sequence, isAllChanged] = [input.u64(), input.u64(), input.u8() !== 0];
-  const keys: [string, number][] = [];
-  for (let left = input.u32(); left > 0; left -= 1) keys.push([latin1(input.block()), input.u32()]);
+  const keys: [string, WriterId][] = [];
+  for (let left = input.u32(); left > 0; left -= 1) keys.push([latin1(input.block()), latin1(input.block())]);
   return { stream, sequence, isAllChanged, keys };
 }

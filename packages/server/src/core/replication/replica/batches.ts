@@ -1,7 +1,13 @@
 import { ENTRY_COST_MAX, type Index, LEVEL_3, type Level, type Term } from "../../base/index.ts";
 import type { Env } from "../../env/index.ts";
 import { growthOf, type Reply } from "../../execution/commands/index.ts";
-import { EntryDecoder, EntryEncoder, originAt, type ReplySink } from "../../execution/state-machine/index.ts";
+import {
+  EntryDecoder,
+  EntryEncoder,
+  originAt,
+  type ReplySink,
+  type WriterId,
+} from "../../execution/state-machine/index.ts";
 import type { SlotLoad } from "./slot-load.ts";
 import type { Request, Rerouted } from "./types.ts";
 
@@ -73,6 +79,10 @@ export class EntryBatch implements ReplySink {
     if (request === undefined) return;
     this.load?.countReply(request, reply);
     request.complete(reply);
+  }
+
+  writerAt(position: number): WriterId | undefined {
+    return this.requests[position]?.writer;
   }
 
   /**

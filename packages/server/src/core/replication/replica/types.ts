@@ -11,7 +11,7 @@ import {
 import type { Env } from "../../env/index.ts";
 import type { AdmissionControl, WorkMeter } from "../../execution/admission/index.ts";
 import type { CommandSpec, Reply } from "../../execution/commands/index.ts";
-import type { CommandOrigin, StateMachine } from "../../execution/state-machine/index.ts";
+import type { CommandOrigin, StateMachine, WriterId } from "../../execution/state-machine/index.ts";
 import type { RaftCore } from "../../raft/index.ts";
 import type { Keyspace, Store } from "../../storage/store/index.ts";
 import type { Log } from "../../storage/wal/index.ts";
@@ -48,6 +48,8 @@ export interface Request {
    * `ChainFeature`). It is undefined or NO_CHAIN for a request without an order.
    */
   readonly chain?: number | undefined;
+  /** Set for a write whose client is not told of its own changes. */
+  readonly writer?: WriterId | undefined;
   /** Identifies the message in which another node has forwarded the request. A node may repeat a message. */
   readonly forwardId?: string | undefined;
   /** Set for a forwarded read whose sender has a replica. It may replace a ReadIndex round (see `confirmsLeader`). */

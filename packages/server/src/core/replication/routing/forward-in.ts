@@ -33,6 +33,7 @@ import {
   operationTraits,
   REFUSE,
   USERS,
+  type WriterId,
 } from "../../execution/state-machine/index.ts";
 import {
   type CurrentMap,
@@ -123,6 +124,7 @@ export class ForwardedRequest implements Request {
   readonly stale = false;
   readonly origin?: CommandOrigin;
   readonly chain: number | undefined;
+  readonly writer: WriterId | undefined;
   readonly confirmation: TermConfirmation | undefined;
   readonly group: GroupId;
   /**
@@ -146,6 +148,7 @@ export class ForwardedRequest implements Request {
     // The meta group has no sessions.
     if (forward.origin !== undefined && forward.group !== META_GROUP) this.origin = forward.origin;
     this.chain = forward.chain;
+    this.writer = forward.writer;
     this.confirmation = forward.confirmation;
     this.group = forward.group;
     this.#id = forward.id;

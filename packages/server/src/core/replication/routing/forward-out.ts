@@ -286,8 +286,8 @@ export class ForwardOut {
     stream.activeMs = write.sentMs;
     const origin: CommandOrigin = { session: stream.session, sequence: write.sequence, ackedBelow };
     const { opcode } = write.request.spec;
-    const { slot, traced, chain } = write.request;
-    this.#deliver(target, { id, group: stream.group, opcode, slot, origin, args: write.args, traced, chain });
+    const { slot, traced, chain, writer } = write.request;
+    this.#deliver(target, { id, group: stream.group, opcode, slot, origin, args: write.args, traced, chain, writer });
   }
 
   #ackedBelow(stream: Stream): number {

@@ -115,6 +115,7 @@ export class ForwardReads {
       args,
       traced,
       chain: read.request.chain,
+      writer: read.request.writer,
       confirmation: this.#confirmationOf(read),
     });
   }

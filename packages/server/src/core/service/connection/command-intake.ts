@@ -275,12 +275,14 @@ export class CommandIntake {
     const slot = typeof route === "number" ? route : route.slot;
     const group = typeof route === "number" ? this.#node.shardOf(route) : COORDINATOR;
     if (group === undefined) return this.#reject(spec, args, SLOT_NOT_SERVED);
-    const arrivedUs = this.#shared.timer.arrivalUs();
+    const { timer } = this.#shared;
+    const arrivedUs = timer.arrivalUs();
     const script = withAclRules(client.user, spec, args);
     const request =
       script === undefined
         ? new InFlightRequest(client, spec, args, slot, group, isWrite(spec), arrivedUs)
         : new RewrittenRequest(client, spec, script, slot, group, arrivedUs, client.user);
+    if (timer.mayBeLarge(this.#parser.receivedBytes, args.length + 1)) timer.checkRequest(request);
     if (request.write) request.origin = origin;
     request.script = scriptIdOf(spec, args);
     if (group !== COORDINATOR && this.#dispatcher.scripts.skipsShard(request.script)) request.group = COORDINATOR;
@@ -377,7 +379,7 @@ export class CommandIntake {
 
   #runLocal(spec: CommandSpec, args: readonly Uint8Array[]): boolean {
     const { tracker } = this.#client;
-    const tracked = tracker && this.#shared.tracking.beginRead(tracker, { spec, args });
+    const tracked = tracker && this.#shared.tracking.beginRead(tracker, { spec, args }, false);
     const result = this.#localCommands.execute(spec, args, this.#client);
     if (result instanceof DeferredReply) {
       result.tracked = tracked;
@@ -426,6 +428,7 @@ export class CommandIntake {
     const transactions = this.#transactions as Transactions;
     const step = transactions.handle(spec, args);
     if (step instanceof InFlightRequest) {
+      this.#shared.timer.checkRequest(step);
       if (step.write) step.origin = origin;
       return this.#startHeld(step);
     }

@@ -96,18 +96,11 @@ export class RequestSender {
     return true;
   }
 
-  /** A script's reply lists its calls, as for MONITOR, and so shows which keys it has read. */
+  /** A script's reply lists its calls, as for MONITOR, and so shows which keys it has used. */
   #track(tracker: Tracker, request: InFlightRequest): void {
-    request.tracked = this.#shared.tracking.beginRead(tracker, request);
+    request.tracked = this.#shared.tracking.beginRead(tracker, request, true);
     request.traced ||=
       request.tracked !== undefined && (request.script !== NO_SCRIPT || request.spec.hasUndeclaredKeys === true);
-    if (!request.write || !tracker.options.isNoLoop) return;
-    // The coordinator does not use the chain id for ordering. The id only identifies the writer, which NOLOOP needs.
-    if (request.group === COORDINATOR) {
-      if (this.#chain === NO_CHAIN) this.#chain = this.#dispatcher.nextChain();
-      request.chain = this.#chain;
-    }
-    tracker.wrote(request.chain);
   }
 
   #send(request: InFlightRequest): void {

@@ -163,8 +163,7 @@ export class Dispatcher {
 
   /**
    * Returns a new value for `Request.chain`. Each node counts up from a random start, so two nodes rarely use the same
-   * id. If they do, a write may go to the coordinator needlessly, and a client that uses CLIENT TRACKING with NOLOOP
-   * may mistake another client's write for its own.
+   * id. If they do, a write may go to the coordinator needlessly.
    */
   nextChain(): number {
     if (this.#lastChain === NO_CHAIN) this.#lastChain = u32At(this.#randomBytes(4), 0);

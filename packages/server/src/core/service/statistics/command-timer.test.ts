@@ -1,9 +1,9 @@
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import type { Reply } from "../../execution/commands/index.ts";
 import { Connections } from "../connection/connections.ts";
 import { FakeClient, testServerInfo } from "../connection/testing/fake-client.ts";
 import { FakeNode } from "../connection/testing/fake-node.ts";
-import { SLOW_REPORTS_MAX, SLOW_REPORTS_PER_TICK } from "./command-timer.ts";
+import { CommandTimer, SLOW_REPORTS_MAX, SLOW_REPORTS_PER_TICK } from "./command-timer.ts";
 
 interface World {
   readonly node: FakeNode;
@@ -139,4 +139,12 @@ test("SLOWLOG takes a burst of slow commands and is then rate-limited, but all c
   client.ask("SLOWLOG", "RESET");
   expect(slowLogAfterPass()).toBe(perPass);
   expect(slowLogAfterPass()).toBe(SLOW_REPORTS_MAX);
+});
+
+test("COMMANDLOG does not add up the arguments of a small command", () => {
+  const { client } = world();
+  const checked = vi.spyOn(CommandTimer.prototype, "checkRequest");
+  client.pipeline(["SET", "a", "1"], ["SET", "b", "v".repeat(1024 * 1024)]);
+  expect(checked.mock.calls.map(([{ args }]) => args[1]?.length)).toEqual([1024 * 1024]);
+  checked.mockRestore();
 });

@@ -81,21 +81,38 @@ export class CommandTimer {
     this.#slow.add(command, durationUs);
   }
 
-  #reportIfLarge(command: TimedCommand, reply: Reply): void {
+  /** A quick test, by the size of a command as it was received, of whether `checkRequest` has to be called. */
+  mayBeLarge(receivedBytes: number, argumentCount: number): boolean {
+    return this.#slow.isLargeRequest(receivedBytes + ARGUMENT_FRAME_BYTES * argumentCount);
+  }
+
+  /** Reports the command if it is large. */
+  checkRequest(command: TimedCommand): void {
     const { args, spec } = command;
-    let requestBytes = spec.name.length + ARGUMENT_FRAME_BYTES * (args.length + 1);
-    for (let at = 0; at < args.length; at += 1) requestBytes += (args[at] as Uint8Array).length;
-    const bytes = replyBytes(reply);
-    if (!this.#slow.isLarge(requestBytes, bytes) || this.#largeTokens === 0) return;
+    const bytes = args.reduce(
+      (sum, { length }) => sum + length,
+      spec.name.length + ARGUMENT_FRAME_BYTES * (args.length + 1),
+    );
+    if (this.#slow.isLargeRequest(bytes) && this.#takeLargeToken()) this.#slow.addLargeRequest(command, bytes);
+  }
+
+  /** Reports the command if its reply, whose `replyBytes` are given, is large. */
+  checkReply(command: TimedCommand, bytes: number): void {
+    if (this.#slow.isLargeReply(bytes) && this.#takeLargeToken()) this.#slow.addLargeReply(command, bytes);
+  }
+
+  #takeLargeToken(): boolean {
+    if (this.#largeTokens === 0) return false;
     this.#largeTokens -= 1;
-    this.#slow.addLarge(command, requestBytes, bytes);
+    return true;
   }
 
   /** Counts a command that the node handled itself, and reports it if it was slow or large. */
   completedLocally(command: TimedCommand, reply: Reply, durationUs: number): void {
     this.countLocal(command.spec, reply, durationUs);
     if (durationUs >= this.#slow.thresholdUs) this.#reportSlow(command, durationUs);
-    this.#reportIfLarge(command, reply);
+    this.checkRequest(command);
+    this.checkReply(command, replyBytes(reply));
   }
 
   /** Counts a command that the node handled itself, without a check for slowness. MULTI is an example. */
@@ -132,7 +149,6 @@ export class CommandTimer {
     const durationUs = (nowUs - request.arrivedUs) & TIME_MASK;
     request.count(this.#statistics, durationUs);
     if (durationUs >= slowUs) this.#reportSlow(request, durationUs);
-    this.#reportIfLarge(request, request.reply);
   }
 
   /** Called after the connections have parsed their buffered commands. The next command gets a new arrival time. */

@@ -45,17 +45,20 @@ export class SlowCommands {
     return Math.min(slowlogUs, latencyUs);
   }
 
-  /** Whether `addLarge` has to be called. */
-  isLarge(requestBytes: number, replyBytes: number): boolean {
-    const { largeRequestBytes, largeReplyBytes } = this.#thresholds;
-    return reaches(requestBytes, largeRequestBytes) || reaches(replyBytes, largeReplyBytes);
+  isLargeRequest(bytes: number): boolean {
+    return reaches(bytes, this.#thresholds.largeRequestBytes);
   }
 
-  addLarge(command: TimedCommand, requestBytes: number, replyBytes: number): void {
-    const { largeRequestBytes, largeReplyBytes, largeRequestLogLength, largeReplyLogLength } = this.#thresholds;
-    if (reaches(requestBytes, largeRequestBytes))
-      this.#addTo(this.largeRequests, largeRequestLogLength, command, requestBytes);
-    if (reaches(replyBytes, largeReplyBytes)) this.#addTo(this.largeReplies, largeReplyLogLength, command, replyBytes);
+  isLargeReply(bytes: number): boolean {
+    return reaches(bytes, this.#thresholds.largeReplyBytes);
+  }
+
+  addLargeRequest(command: TimedCommand, bytes: number): void {
+    this.#addTo(this.largeRequests, this.#thresholds.largeRequestLogLength, command, bytes);
+  }
+
+  addLargeReply(command: TimedCommand, bytes: number): void {
+    this.#addTo(this.largeReplies, this.#thresholds.largeReplyLogLength, command, bytes);
   }
 
   #addTo(log: CommandLog, lengthMax: number, { spec, args, owner }: TimedCommand, value: number): void {

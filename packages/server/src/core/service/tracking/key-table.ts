@@ -1,4 +1,5 @@
 import { keyOfMapKey, mapKeyOf, mark } from "../../base/index.ts";
+import type { WriterId } from "../../execution/state-machine/index.ts";
 import type { Tracker } from "./tracker.ts";
 
 /** The memory of a key in addition to its name, and of each of its trackers. */
@@ -33,7 +34,7 @@ export class KeyTable {
   }
 
   /** Tells the key's trackers, and forgets them. A tracker that ignores the writer keeps the key. */
-  invalidate(key: string, writer: number): void {
+  invalidate(key: string, writer: WriterId): void {
     const name = mapKeyOf(key);
     const entry = this.#trackers.get(name);
     if (entry === undefined) return;

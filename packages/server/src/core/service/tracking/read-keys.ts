@@ -11,50 +11,59 @@ import {
 } from "../../execution/commands/index.ts";
 import type { ReadCommand } from "./tracker.ts";
 
-/** The keys on which a reply depends. As in Valkey, only commands that do not write count. */
+/** The keys whose values a client may cache after a reply. */
 export interface ReadKeys {
+  /** As in Valkey, these are only the keys of commands that do not write. */
   readonly keys: Uint8Array[];
   /** Keys whose replies also depend on other keys, which are not known. */
   readonly uncacheable: Uint8Array[];
+  /** The keys of the commands that write. */
+  readonly written: Uint8Array[];
 }
 
 /** Whether the reply to this command can depend on keys that a client may cache. */
 export const mayReadKeys = (spec: CommandSpec): boolean =>
   spec.opcode !== 0 && (!isWrite(spec) || spec.hasUndeclaredKeys === true || spec.commandsIn !== undefined);
 
-/** Returns undefined if a script has run and not all of its calls are known. The request must have been traced. */
-export function readKeysOf({ spec, args }: ReadCommand, reply: Reply): ReadKeys | undefined {
-  const found: ReadKeys = { keys: [], uncacheable: [] };
-  let hasScripts = false;
-  for (const command of spec.commandsIn?.(args) ?? [{ spec, args }]) {
-    if (command.spec.hasUndeclaredKeys === true) hasScripts = true;
-    else addKeys(found, command.spec, command.args);
-  }
-  if (!hasScripts) return found;
+const commandsOf = ({ spec, args }: ReadCommand): readonly ReadCommand[] => [
+  ...(spec.commandsIn?.(args) ?? [{ spec, args }]),
+];
+
+const isScript = ({ spec }: ReadCommand): boolean => spec.hasUndeclaredKeys === true;
+
+export const runsScripts = (command: ReadCommand): boolean => commandsOf(command).some(isScript);
+
+/** The keys that the writes of a command or transaction name. */
+export const writtenKeysOf = (command: ReadCommand): Uint8Array[] =>
+  commandsOf(command).flatMap(({ spec, args }) => (isWrite(spec) ? keysOf(spec, args) : []));
+
+/**
+ * Returns undefined if a script has run and not all of its calls are known. The request must have been traced. Without
+ * `withWrites`, `written` is empty.
+ */
+export function readKeysOf(command: ReadCommand, reply: Reply, withWrites: boolean): ReadKeys | undefined {
+  const found: ReadKeys = { keys: [], uncacheable: [], written: [] };
+  const counts = (spec: CommandSpec): boolean => mayReadKeys(spec) || (withWrites && isWrite(spec));
+  const commands = commandsOf(command);
+  for (const one of commands) if (!isScript(one) && counts(one.spec)) addKeys(found, one);
+  if (!commands.some(isScript)) return found;
   const calls = scriptCallsOf(reply);
   if (calls === undefined || calls.omitted > 0) return undefined;
   for (const line of calls.lines) {
     const { argv, isTruncated } = argumentsOfMonitorLine(line);
-    const [name, ...called] = argv;
+    const [name, ...args] = argv;
     const named = name === undefined ? undefined : commandByName(name);
-    const calledSpec = named && shardCommandOf(named, called);
-    if (calledSpec === undefined || !mayReadKeys(calledSpec)) continue;
+    const spec = named && shardCommandOf(named, args);
+    if (spec === undefined || !counts(spec)) continue;
     if (isTruncated) return undefined;
-    if (arityFits(calledSpec, called.length) && calledSpec.check?.(called) === undefined)
-      addKeys(found, calledSpec, called);
+    if (arityFits(spec, args.length) && spec.check?.(args) === undefined) addKeys(found, { spec, args });
   }
   return found;
 }
 
-/** The keys that the writes of a command or transaction name. */
-export const writtenKeysOf = ({ spec, args }: ReadCommand): Uint8Array[] =>
-  [...(spec.commandsIn?.(args) ?? [{ spec, args }])].flatMap((command) =>
-    isWrite(command.spec) ? keysOf(command.spec, command.args) : [],
-  );
-
-function addKeys({ keys, uncacheable }: ReadKeys, spec: CommandSpec, args: readonly Uint8Array[]): void {
+function addKeys({ keys, uncacheable, written }: ReadKeys, { spec, args }: ReadCommand): void {
   // WATCH is an internal command.
-  if (isWrite(spec) || spec.family === "internal") return;
-  const list = (spec.derivedKeysIn?.(args).length ?? 0) > 0 ? uncacheable : keys;
-  for (const key of keysOf(spec, args)) list.push(key);
+  if (spec.family === "internal" && !isWrite(spec)) return;
+  const read = (spec.derivedKeysIn?.(args).length ?? 0) > 0 ? uncacheable : keys;
+  for (const key of keysOf(spec, args)) (isWrite(spec) ? written : read).push(key);
 }

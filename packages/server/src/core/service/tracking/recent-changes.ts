@@ -1,14 +1,17 @@
 import { mapKeyOf } from "../../base/index.ts";
+import { NO_WRITER, type WriterId } from "../../execution/state-machine/index.ts";
 import type { Tracker } from "./tracker.ts";
 
 /** The memory of each of the two generations. A read that lasts for longer than one is invalidated in any case. */
 const GENERATION_BYTES_MAX: number = 4 * 1024 * 1024;
 const ENTRY_BYTES = 96;
 
-/** The last change of a key: its value of `RecentChanges.now`, and the chain id of its write. */
+/** The last change of a key. The numbers are values of `RecentChanges.now`. */
 interface Change {
   readonly number: number;
-  readonly writer: number;
+  readonly writer: WriterId;
+  /** The last change that `writer` has not made, or 0 if none is known. */
+  readonly otherNumber: number;
 }
 
 /**
@@ -25,10 +28,13 @@ export class RecentChanges {
   #olderUntil = 0;
   #newerBytes = 0;
 
-  add(key: string, writer: number): void {
+  add(key: string, writer: WriterId): void {
+    const name = mapKeyOf(key);
+    const last = writer === NO_WRITER ? undefined : this.#lastOf(name);
+    const otherNumber = last?.writer === writer ? last.otherNumber : (last?.number ?? 0);
     this.now += 1;
-    this.#newer.set(mapKeyOf(key), { number: this.now, writer });
-    this.#newerBytes += ENTRY_BYTES + key.length;
+    this.#newer.set(name, { number: this.now, writer, otherNumber });
+    this.#newerBytes += ENTRY_BYTES + key.length + writer.length;
     if (this.#newerBytes <= GENERATION_BYTES_MAX) return;
     this.#unknownUntil = Math.max(this.#unknownUntil, this.#olderUntil);
     [this.#older, this.#olderUntil] = [this.#newer, this.now];
@@ -45,11 +51,14 @@ export class RecentChanges {
     this.#newerBytes = 0;
   }
 
-  /** A key counts as unchanged if `author` has made its last change. */
+  /** The changes that `author` has made do not count. */
   hasChanged(key: string, since: number, author?: Pick<Tracker, "ignores">): boolean {
     if (this.#unknownUntil > since) return true;
-    const name = mapKeyOf(key);
-    const last = this.#newer.get(name) ?? this.#older.get(name);
-    return last !== undefined && last.number > since && author?.ignores(last.writer) !== true;
+    const last = this.#lastOf(mapKeyOf(key));
+    return last !== undefined && (author?.ignores(last.writer) === true ? last.otherNumber : last.number) > since;
+  }
+
+  #lastOf(name: string): Change | undefined {
+    return this.#newer.get(name) ?? this.#older.get(name);
   }
 }

@@ -1,6 +1,6 @@
 import { latin1Bytes } from "../../base/index.ts";
 import { array, bulk, type CommandSpec, integer, NIL, type Reply } from "../../execution/commands/index.ts";
-import { NO_CHAIN } from "../../execution/state-machine/index.ts";
+import type { WriterId } from "../../execution/state-machine/index.ts";
 import { PushedMessage, type Receiver, type Subscriber, type SubscriberOutputLimits } from "../pubsub/index.ts";
 
 const CHANNEL = latin1Bytes("__redis__:invalidate");
@@ -22,6 +22,8 @@ export interface TrackingOptions {
 
 /** A command in flight whose reply the client may cache. */
 export interface TrackedRead {
+  /** If this is set, the command is a write that must carry it, and the client is not told of its changes. */
+  readonly writer: WriterId | undefined;
   /** Call this once, directly after the reply has been written. */
   replied(reply: Reply): void;
 }
@@ -46,10 +48,9 @@ export class Tracker {
   /** CLIENT CACHING has been sent for the next command. */
   hasCachingForNext = false;
   isRedirectBroken = false;
+  /** Set with NOLOOP. The client is not told of this writer's changes. */
+  writer: WriterId | undefined;
   #hasCaching = false;
-  #chain: number = NO_CHAIN;
-  /** Writes of the previous chain may still be in flight. */
-  #previousChain: number = NO_CHAIN;
   readonly #unread: SubscriberOutputLimits;
 
   constructor(client: TrackingClient, options: TrackingOptions, unread: SubscriberOutputLimits) {
@@ -71,21 +72,8 @@ export class Tracker {
     return mode === "optin" ? this.#hasCaching : mode !== "optout" || !this.#hasCaching;
   }
 
-  /** Whether the client may cache what it writes: it is told of later changes without a read, but not of its own. */
-  get cachesWrites(): boolean {
-    return this.options.isNoLoop && this.options.mode === "bcast";
-  }
-
-  /** The client has sent a write with this chain id, by which NOLOOP recognizes its changes. */
-  wrote(chain: number): void {
-    if (chain === this.#chain || chain === NO_CHAIN) return;
-    this.#previousChain = this.#chain;
-    this.#chain = chain;
-  }
-
-  /** Whether the client is not told of this writer's changes. */
-  ignores(writer: number): boolean {
-    return this.options.isNoLoop && writer !== NO_CHAIN && (writer === this.#chain || writer === this.#previousChain);
+  ignores(writer: WriterId): boolean {
+    return writer === this.writer;
   }
 
   /** Without `keys`, the client must drop its whole cache. */

@@ -1,4 +1,7 @@
-import { expect, test, vi } from "vitest";
+import { describe, expect, test, vi } from "vitest";
+import { latin1Bytes } from "../../base/index.ts";
+import { INDETERMINATE, OK, type Reply, ScriptCalls, withScriptCalls } from "../../execution/commands/index.ts";
+import { NO_WRITER } from "../../execution/state-machine/index.ts";
 import type { ChangeListener } from "../../node/index.ts";
 import type { FakeClient } from "../connection/testing/fake-client.ts";
 import { infoOf, type World, world } from "../connection/testing/world.ts";
@@ -12,7 +15,7 @@ function tracking(options = ""): World & { readonly feed: ChangeListener; change
   expect(made.client.ask(...`CLIENT TRACKING ON ${options}`.trim().split(" "))).toBe("OK");
   const feed = made.node.keyChanges.listener as ChangeListener;
   const change = (...keys: string[]): unknown[] => {
-    feed.changed(keys.map((key) => [key, 0]));
+    feed.changed(keys.map((key) => [key, NO_WRITER]));
     made.pass(0);
     return made.client.take();
   };
@@ -62,17 +65,61 @@ test("a change that overtakes the reply of a read is reported after that reply",
   expect(client.take()).toEqual([null, invalidation("a")]);
 });
 
-test("with BCAST and NOLOOP, another client's change that overtakes the reply of a write is reported after it", () => {
-  const { client, node, feed, change, pass } = tracking("BCAST NOLOOP");
-  const execute = vi.spyOn(node, "execute");
-  node.manual = true;
-  client.send("MSET", "{t}a", "1", "{t}b", "1");
-  const chain = execute.mock.calls[0]?.[0].chain as number;
-  feed.changed(["{t}a", "{t}b"].map((key) => [key, chain]));
-  expect(change("{t}a")).toEqual([invalidation("{t}a")]);
-  node.answerAll();
-  pass(0);
-  expect(client.take()).toEqual(["OK", invalidation("{t}a")]);
+describe.each(["NOLOOP", "BCAST NOLOOP"])("with %s", (options) => {
+  /** The write stays in flight until `answer` is called. */
+  function writing(line: string) {
+    const made = tracking(options);
+    const { client, node, feed, pass } = made;
+    const execute = vi.spyOn(node, "execute").mockImplementation(() => {});
+    client.send(...line.split(" "));
+    const [request] = execute.mock.calls[0]!;
+    const taken = (): unknown[] => {
+      pass(0);
+      return client.take();
+    };
+    const changeOwn = (...keys: string[]): unknown[] => {
+      feed.changed(keys.map((key) => [key, request.writer ?? NO_WRITER]));
+      return taken();
+    };
+    const answer = (reply: Reply): unknown[] => {
+      request.complete(reply);
+      return taken();
+    };
+    return { ...made, changeOwn, answer };
+  }
+
+  test("a client may cache what it has written, and is told only of other clients' changes", () => {
+    const { feed, change, changeOwn, answer } = writing("MSET {t}a 1 {t}b 1");
+    expect([changeOwn("{t}a"), answer(OK), changeOwn("{t}b")]).toEqual([[], ["OK"], []]);
+    feed.changed([["{t}a", "another 1"]]);
+    expect(change("{t}b")).toEqual([invalidation("{t}a"), invalidation("{t}b")]);
+  });
+
+  test("another client's change that overtakes the reply of a write is reported after it", () => {
+    const { change, changeOwn, answer } = writing("MSET {t}a 1 {t}b 1 {t}c 1");
+    changeOwn("{t}a", "{t}b", "{t}c");
+    change("{t}a", "{t}c");
+    changeOwn("{t}c");
+    expect(answer(OK)).toEqual(["OK", invalidation("{t}a", "{t}c")]);
+  });
+
+  test("a write that fails is reported, whether it takes effect before its error or after it", () => {
+    const { client, node, changeOwn, answer } = writing("SET a 1");
+    expect(changeOwn("a")).toEqual([]);
+    expect(answer(INDETERMINATE)).toEqual([expect.stringContaining("INDETERMINATE"), invalidation("a")]);
+    vi.mocked(node.execute).mockRestore();
+    client.ask("GET", "a");
+    expect(changeOwn("a")).toEqual([invalidation("a")]);
+  });
+
+  test("the keys that a script writes are reported after its reply", () => {
+    const { changeOwn, answer } = writing("EVAL script 0");
+    const calls = new ScriptCalls();
+    calls.called(0, ["mset", "early", "1", "late", "1"].map(latin1Bytes));
+    changeOwn("early");
+    expect(answer(withScriptCalls(OK, calls))).toEqual(["OK", invalidation("early")]);
+    expect(changeOwn("late")).toEqual([invalidation("late")]);
+  });
 });
 
 test("lost changes flush the clients that have keys, and a key without a known leader cannot be cached", () => {

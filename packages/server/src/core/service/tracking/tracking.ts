@@ -4,7 +4,7 @@ import { type ChangeListener, FEED_SILENCE_MS, type NodeApi } from "../../node/i
 import type { SubscriberOutputLimits } from "../pubsub/index.ts";
 import { KeyTable } from "./key-table.ts";
 import { PrefixTable } from "./prefix-table.ts";
-import { mayReadKeys, readKeysOf, writtenKeysOf } from "./read-keys.ts";
+import { mayReadKeys, readKeysOf, runsScripts, writtenKeysOf } from "./read-keys.ts";
 import { RecentChanges } from "./recent-changes.ts";
 import { type ReadCommand, type TrackedRead, Tracker, type TrackingClient, type TrackingOptions } from "./tracker.ts";
 
@@ -69,6 +69,7 @@ export class Tracking implements ChangeListener {
     const tracker = client.tracker ?? new Tracker(client, options, this.#deps.unread);
     client.tracker = tracker;
     tracker.options = options;
+    tracker.writer = options.isNoLoop ? this.#deps.node.keyChanges.newWriter() : undefined;
     tracker.isRedirectBroken = false;
     this.#trackers.add(tracker);
     for (const prefix of prefixes) this.prefixes.add(tracker, prefix);
@@ -86,20 +87,47 @@ export class Tracking implements ChangeListener {
     this.#deps.unread.forget(client);
   }
 
-  /** Call this before a command is sent. Returns undefined if its reply is not tracked. */
-  beginRead(tracker: Tracker, command: ReadCommand): TrackedRead | undefined {
-    const isCacheable = mayReadKeys(command.spec) || (tracker.cachesWrites && isWrite(command.spec));
-    if (!tracker.tracksCommand || !isCacheable) return undefined;
+  /**
+   * Call this before a command is sent. Returns undefined if its reply is not tracked. `canCarryWriter` says whether
+   * the caller passes `TrackedRead.writer` on.
+   *
+   * With NOLOOP a client may cache what it writes, so a write is tracked like a read. It carries the client's id only if
+   * it names all its keys, because the client could not update the others in its cache.
+   */
+  beginRead(tracker: Tracker, command: ReadCommand, canCarryWriter: boolean): TrackedRead | undefined {
+    const isOwnWrite = tracker.options.isNoLoop && isWrite(command.spec);
+    const writer = isOwnWrite && canCarryWriter && !runsScripts(command) ? tracker.writer : undefined;
+    const isCacheable = tracker.tracksCommand && (isOwnWrite || mayReadKeys(command.spec));
+    if (!isCacheable && writer === undefined) return undefined;
     const since = command.origin === undefined ? this.#recent.now : Number.NEGATIVE_INFINITY;
     tracker.openReads += 1;
     this.#openReads += 1;
-    return {
-      replied: (reply) => {
-        if (this.#trackers.has(tracker)) this.#track(tracker, command, reply, since);
-        // The client may just have been disconnected for its unread output.
-        if (this.#trackers.has(tracker)) this.#endReads(tracker, 1);
-      },
+    const replied = (reply: Reply): void => {
+      if (!this.#trackers.has(tracker)) return;
+      if (reply.type !== "error" || reply.kind === "WRONGTYPE")
+        this.#track(tracker, command, reply, since, isCacheable);
+      else if (writer !== undefined) this.#reportFailedWrite(tracker, command);
+      // The client may just have been disconnected for its unread output.
+      if (this.#trackers.has(tracker)) this.#endReads(tracker, 1);
     };
+    return { writer, replied };
+  }
+
+  /**
+   * A write that has got an error may have taken effect, or may still do so. The invalidation covers the first case.
+   * In the second, the change has an id that the client no longer ignores.
+   */
+  #reportFailedWrite(tracker: Tracker, command: ReadCommand): void {
+    mark("tracking: own write failed");
+    if (tracker.options.isNoLoop) tracker.writer = this.#deps.node.keyChanges.newWriter();
+    const keys = writtenKeysOf(command)
+      .map(latin1)
+      .filter((key) => this.#concerns(tracker, key));
+    if (keys.length > 0) tracker.invalidate(keys);
+  }
+
+  #concerns(tracker: Tracker, key: string): boolean {
+    return tracker.options.mode !== "bcast" || this.prefixes.matches(tracker, key);
   }
 
   #endReads(tracker: Tracker, count: number): void {
@@ -108,23 +136,19 @@ export class Tracking implements ChangeListener {
     if (this.#openReads === 0) this.#recent.addAll();
   }
 
-  #track(tracker: Tracker, command: ReadCommand, reply: Reply, since: number): void {
-    if (reply.type === "error" && reply.kind !== "WRONGTYPE") return;
+  #track(tracker: Tracker, command: ReadCommand, reply: Reply, since: number, isCacheable: boolean): void {
     if (reply.type === "nilArray" && command.spec.commandsIn !== undefined) return;
-    const read = readKeysOf(command, reply);
+    const read = readKeysOf(command, reply, tracker.options.isNoLoop);
     if (read === undefined) return tracker.invalidate();
-    const isBroadcast = tracker.options.mode === "bcast";
     const outdated = new Set(read.uncacheable.map(latin1));
-    for (const bytes of read.keys) {
+    const track = (bytes: Uint8Array, author?: Tracker): void => {
       const key = latin1(bytes);
-      if (isBroadcast && !this.prefixes.matches(tracker, key)) continue;
-      if (this.mayBeOutdated(bytes, key, since)) outdated.add(key);
-      else if (!isBroadcast) this.#keys.add(tracker, key);
-    }
-    for (const bytes of tracker.cachesWrites ? writtenKeysOf(command) : []) {
-      const key = latin1(bytes);
-      if (this.prefixes.matches(tracker, key) && this.mayBeOutdated(bytes, key, since, tracker)) outdated.add(key);
-    }
+      if (!this.#concerns(tracker, key)) return;
+      if (this.mayBeOutdated(bytes, key, since, author)) outdated.add(key);
+      else if (isCacheable && tracker.options.mode !== "bcast") this.#keys.add(tracker, key);
+    };
+    for (const bytes of read.keys) track(bytes);
+    for (const bytes of read.written) track(bytes, tracker);
     if (outdated.size > 0) {
       mark("tracking: invalidation follows the reply");
       tracker.invalidate([...outdated]);

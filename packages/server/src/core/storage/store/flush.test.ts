@@ -1,5 +1,13 @@
 import { describe, expect, test } from "vitest";
-import { FLUSH_AGE_MS, FLUSH_APPLIED_MS, FLUSH_EXPIRED_AGE_MS, index, latin1, latin1Bytes } from "../../base/index.ts";
+import {
+  FLUSH_AGE_MS,
+  FLUSH_APPLIED_MS,
+  FLUSH_EXPIRED_AGE_MS,
+  FLUSH_REPORTED_AGE_MS,
+  index,
+  latin1,
+  latin1Bytes,
+} from "../../base/index.ts";
 import type { Expiry } from "./index.ts";
 import { MEMTABLE_BYTES_MAX } from "./limits.ts";
 import { flush, keyspaceOf, makeKeyspace, Owner, peek, put, read } from "./testing/steps.ts";
@@ -43,6 +51,22 @@ describe("flushing", () => {
     put(keyspace, 2, { b: "2" });
     world.elapse(2 * FLUSH_EXPIRED_AGE_MS);
     expect(owner.durable).toEqual([1]);
+  });
+
+  test("expired keys of which clients wait to hear are flushed after FLUSH_REPORTED_AGE_MS", () => {
+    const world = new World();
+    const owner = new Owner();
+    const keyspace = makeKeyspace(world);
+    keyspace.setOwner(owner);
+    keyspace.put(slotOf("a"), latin1Bytes("a"), row("1", 1, world.nowMs + 1));
+    keyspace.applied(index(1));
+    for (const durable of [[], [1]]) {
+      world.elapse(0.6 * FLUSH_REPORTED_AGE_MS);
+      world.store?.flushExpiredSoon();
+      world.store?.tick();
+      world.settle();
+      expect(owner.durable).toEqual(durable);
+    }
   });
 
   test("changes that took FLUSH_APPLIED_MS to apply do not wait for their age", () => {

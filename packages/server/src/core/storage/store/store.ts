@@ -2,9 +2,7 @@ import {
   assert,
   FETCHED_BYTES_MAX,
   FLUSH_AGE_MS,
-  FLUSH_APPLIED_MS,
   FLUSH_BYTES,
-  FLUSH_EXPIRED_AGE_MS,
   type GroupId,
   HEAD_VALUE_BYTES_MAX,
   type KeyspaceId,
@@ -20,8 +18,9 @@ import { averageExpiryOf } from "./average-expiry.ts";
 import { ExpiryIndex } from "./expiry-index.ts";
 import { Fetches } from "./fetches.ts";
 import { FlushJob, type Generations, putFrozenSystem } from "./flush.ts";
+import { FlushSchedule } from "./flush-schedule.ts";
 import { isFlushSize } from "./flush-size.ts";
-import { type FrozenDatabase, freeze, needsFlush } from "./freeze.ts";
+import { type FrozenDatabase, freeze } from "./freeze.ts";
 import { KeyIndexScan } from "./key-index-scan.ts";
 import { KeyPages } from "./key-pages.ts";
 import { KeyspaceGc } from "./keyspace-gc.ts";
@@ -104,15 +103,11 @@ class NodeStore implements Store {
   #nextKeyspace: KeyspaceId;
   /** The latest flush. Until it has started, it also serves further flush requests. */
   #flush: FlushJob | undefined;
-  /** The time at which a tick first saw an unflushed change. */
-  #changedSinceMs: number | undefined;
-  /** The time spent applying entries since the last flush was requested. */
-  #appliedMs = 0;
   #closed = false;
   #cacheBytesMax: number;
   readonly #memtableBytesMax: number;
   readonly #flushBytes: number;
-  readonly #flushAgeMs: number;
+  readonly #schedule: FlushSchedule;
   readonly #chunkBytes: number;
   readonly #counts = { flushes: 0, flushedRows: 0 };
 
@@ -131,7 +126,7 @@ class NodeStore implements Store {
     this.sizes = new SlotSizes(engine, this.#rows, () => this.#keyspaces);
     this.#memtableBytesMax = options.memtableBytesMax ?? MEMTABLE_BYTES_MAX;
     this.#flushBytes = options.flushBytes ?? FLUSH_BYTES;
-    this.#flushAgeMs = options.flushAgeMs ?? FLUSH_AGE_MS;
+    this.#schedule = new FlushSchedule(env, options.flushAgeMs ?? FLUSH_AGE_MS);
     this.#chunkBytes = options.snapshotChunkBytes ?? SNAPSHOT_CHUNK_BYTES;
     this.#fetches = new Fetches(env, engine, codec, this.#rows, {
       cacheBytesMax: options.cacheBytesMax,
@@ -386,7 +381,7 @@ class NodeStore implements Store {
 
   #requestFlush(): FlushJob {
     if (this.#flush !== undefined && !this.#flush.started) return this.#flush;
-    this.#appliedMs = 0;
+    this.#schedule.appliedMs = 0;
     const flush = new FlushJob(this.#codec, this.#rows, () => this.#keyspaces, this.#generations);
     flush.waiters.push(() => {
       this.#counts.flushes += flush.rows > 0 ? 1 : 0;
@@ -398,7 +393,7 @@ class NodeStore implements Store {
   }
 
   appliedFor(ms: number): void {
-    this.#appliedMs += ms;
+    this.#schedule.appliedMs += ms;
   }
 
   runIteration(): void {
@@ -419,28 +414,11 @@ class NodeStore implements Store {
     this.#rows.frequencies.tick(this.#env.monotonicMs());
     if (this.#compactions.waiting)
       this.#writes.addEvent(() => this.#compactions.resolve([...this.#keyspaces, ...this.#stages.keyspaces]));
-    if (!this.#keyspaces.some(needsFlush)) {
-      this.#changedSinceMs = undefined;
-      return;
-    }
-    const now = this.#env.monotonicMs();
-    this.#changedSinceMs ??= now;
-    const ageMs = now - this.#changedSinceMs;
-    const isDue = ageMs >= this.#flushAgeMs || this.#appliedMs >= FLUSH_APPLIED_MS;
-    if (!isDue && !(ageMs >= FLUSH_EXPIRED_AGE_MS && (this.#hasExpiredKeys || this.#wasCleared))) return;
-    this.#changedSinceMs = undefined;
-    this.#requestFlush();
+    if (this.#schedule.tick(this.#keyspaces)) this.#requestFlush();
   }
 
-  /** True if an unflushed key has expired. Active expiry finds a key only after a flush has indexed it. */
-  get #hasExpiredKeys(): boolean {
-    const wallMs = this.#env.wallMs();
-    return this.#keyspaces.some(({ flushState }) => flushState.earliestExpiryMs <= wallMs);
-  }
-
-  /** True if a database was cleared. Its old rows are deleted only after a flush has recorded the new id. */
-  get #wasCleared(): boolean {
-    return this.#keyspaces.some(({ databases }) => databases.all.some(({ id, durableId }) => id !== durableId));
+  flushExpiredSoon(): void {
+    this.#schedule.isExpiryAwaited = true;
   }
 
   close(done: () => void): void {

@@ -364,6 +364,8 @@ export interface Store {
   readonly averageExpiryMs: number | undefined;
   /** Queues a flush. `done` is called when everything that was applied before this call is durable. */
   flush(done: () => void): void;
+  /** Makes the next tick use FLUSH_REPORTED_AGE_MS instead of FLUSH_EXPIRED_AGE_MS. */
+  flushExpiredSoon(): void;
   /** Like `flush`, but also waits until the data is in SSTables (see `KeyspaceOwner.onFlushedToTables`). */
   flushToTables(done: () => void): void;
   /** Does a bounded amount of eviction, fetching and batch writing, and requests another iteration if work remains. */

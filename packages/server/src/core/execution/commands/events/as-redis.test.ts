@@ -94,7 +94,7 @@ async function compare(program: string, sequences: fc.Arbitrary<readonly Command
   expect(compared).toBeGreaterThan(20);
 }
 
-/** A time in the past has other events in Redis, and in Valkey's MSETEX. */
+/** A time in the past has other events in Redis. After MSETEX, Valkey sends `expired` only at some later time. */
 const isInFuture = (command: Command): boolean => !/ exat 1\b/.test(command.join(" "));
 
 describe.skipIf(valkeyVersion() === undefined)("the events are Valkey's", () => {
@@ -104,6 +104,19 @@ describe.skipIf(valkeyVersion() === undefined)("the events are Valkey's", () => 
     ["SORT", sorting],
     ["conditions and MSETEX", optionsOfValkey.filter(isInFuture)],
   ])("%s", (_, commands) => compare("valkey-server", sequenceOf(commands)));
+
+  test("MSETEX with a time in the past", async () => {
+    const server = await RedisOracle.start("valkey-server");
+    onTestFinished(() => server.stop());
+    const [drain, rows] = [await listen(server), new RecordingRows()];
+    const byKey = (events: string[]): string[] => events.sort((one, other) => one.charCodeAt(3) - other.charCodeAt(3));
+    rows.nowMs = Date.now();
+    for (const line of ["set {k}a 1", "msetex 3 {k}a 1 {k}b 1 {k}a 2 exat 1", "msetex 1 {k}b 1 xx pxat 1"]) {
+      await server.asker.ask(line.split(" "));
+      await server.asker.ask(["exists", "{k}a", "{k}b"]);
+      expect(byKey(rows.eventsOf(line.split(" "))), line).toEqual(byKey(await drain()));
+    }
+  });
 });
 
 describe.skipIf(redis8Version() === undefined)("the events are those of Redis 8", () => {

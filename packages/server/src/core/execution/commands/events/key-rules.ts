@@ -1,12 +1,29 @@
 /** The rules of the commands on strings and on keys of any type that fit none of `rules.ts`. */
 
+import { latin1, mapKeyOf } from "../../../base/index.ts";
 import { stringOptions } from "../string-options.ts";
 import type { EventName } from "./classes.ts";
 import { emitChange, expires, firstKeyOf, hasWord, NOTED } from "./rules.ts";
-import type { EventRule } from "./types.ts";
+import type { EventRule, RanCommand } from "./types.ts";
 
 export const SET_WITHOUT_TTL: EventRule = expires("set");
 export const SET_WITH_TTL: EventRule = expires("set", "expire");
+
+/** Unlike SET, Valkey's MSETEX stores its keys even if their time is in the past. They expire when they are next used. */
+export function emitExpiredAtOnce(command: RanCommand, keys: readonly Uint8Array[]): void {
+  const seen = new Set<string>();
+  for (const key of keys) {
+    const [change, name] = [command.changeOf(key), mapKeyOf(latin1(key))];
+    emitChange(
+      command,
+      { ...change, existed: change.existed && !seen.has(name), exists: true },
+      "set",
+      "expire",
+      "expired",
+    );
+    seen.add(name);
+  }
+}
 
 export const SET: EventRule = (command) => {
   const options = command.args.length > 2 ? stringOptions("set", command.args, 2) : undefined;

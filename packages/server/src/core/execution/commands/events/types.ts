@@ -59,6 +59,8 @@ export interface EventRecorder {
 export interface EventSink {
   /** The classes of events to record, as `eventClassesOf` returns them. It is empty while notifications are off. */
   readonly classes: string;
+  /** Whether `classes` has `m`. Every read asks this. */
+  readonly recordsMisses: boolean;
   /** The sink keeps the events, so they must not be views of a buffer that is reused. */
   send(events: readonly KeyEvent[], dropped: number): void;
 }

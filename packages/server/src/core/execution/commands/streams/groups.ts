@@ -293,6 +293,14 @@ export class Group {
     eachFrom(this.#tree, start, inGroup(this.number, Part.pending), (id) => visit(id, pendingFrom(this.#tree.value)));
   }
 
+  /** Returns the ID of the pending entry that comes `offset` places after the pending entry `id`. */
+  pendingAfter(id: EntryId, offset: number): EntryId | undefined {
+    const tree = this.#tree;
+    const index = rankOf(tree, inGroup(this.number, Part.pending, undefined, id)) + offset;
+    if (index >= tree.count || !tree.seekAt(index)) return undefined;
+    return startsWith(tree.tail, inGroup(this.number, Part.pending)) ? tree.tail.slice(-ID_BYTES) : undefined;
+  }
+
   /** Returns the IDs of the first and last pending entry. The group must have at least one. */
   pendingBounds(): readonly [EntryId, EntryId] {
     const tree = this.#tree;

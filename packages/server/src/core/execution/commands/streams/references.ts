@@ -1,4 +1,4 @@
-import { compareBytes } from "../../../base/index.ts";
+import { bytesEqual, compareBytes } from "../../../base/index.ts";
 import { chargeOrAbort } from "../collections/budget.ts";
 import { Group } from "./groups.ts";
 import { type EntryId, nextId } from "./id.ts";
@@ -86,7 +86,7 @@ export class References {
 
   /**
    * Deletes up to `countMax` entries without references among the stream's first `candidates`, and returns their number.
-   * The entries between two pending ones are removed as a range, without being read.
+   * The entries between two pending ones are removed as a range, and a run of pending ones is skipped as a whole.
    */
   deleteUnreferenced(candidates: number, countMax: number): number {
     const stream = this.#stream;
@@ -100,9 +100,45 @@ export class References {
       const free = (pending === undefined ? entries.count : stream.rankOf(pending)) - kept;
       const count = Math.min(free, end - kept - deleted, countMax - deleted);
       if (count > 0) entries.removeRange(kept, kept + count);
-      else kept += 1;
+      else kept += this.#pendingRun(kept, end - kept - deleted);
       deleted += count;
     }
     return deleted;
+  }
+
+  /** The entry at `rank` must be pending. Returns for how many entries from there on that holds in one group. */
+  #pendingRun(rank: number, countMax: number): number {
+    const { entries, maxDeletedId } = this.#stream;
+    entries.seekAt(rank);
+    const id = entries.key.slice();
+    this.#chargeLookups();
+    const group = this.#groups.find((one) => one.pending(id) !== undefined) as Group;
+    if (compareBytes(id, maxDeletedId) > 0) return this.#searchRun(group, id, rank, countMax);
+    // Deleted entries may still be pending here, so only a comparison of all IDs shows where the run ends.
+    let count = 0;
+    group.eachPending(id, (pending) => {
+      const order = compareBytes(pending, entries.key);
+      if (order !== 0) return order < 0;
+      count += 1;
+      return count < countMax && compareBytes(pending, maxDeletedId) <= 0 && entries.next();
+    });
+    return count;
+  }
+
+  /**
+   * Finds the end of a run by exponential search. All pending IDs from `id` on must be entries. Two equally long ranges
+   * of the stream and of the pending entries are then equal if their last IDs are.
+   */
+  #searchRun(group: Group, id: EntryId, rank: number, countMax: number): number {
+    const { entries, value } = this.#stream;
+    const isPendingUpTo = (count: number): boolean => {
+      chargeOrAbort(value.context, LOOKUP_WORK_BYTES);
+      const last = count > countMax ? undefined : group.pendingAfter(id, count - 1);
+      return last !== undefined && entries.seekAt(rank + count - 1) && bytesEqual(entries.key, last);
+    };
+    let count = 1;
+    while (isPendingUpTo(2 * count)) count *= 2;
+    for (let step = count / 2; step >= 1; step /= 2) if (isPendingUpTo(count + step)) count += step;
+    return count;
   }
 }

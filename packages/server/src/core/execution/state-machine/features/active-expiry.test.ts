@@ -2,6 +2,7 @@ import { beforeEach, describe, expect, test } from "vitest";
 import { groupId, latin1, type Slot, slot } from "../../../base/index.ts";
 import type { Expiry, ExpiryKind, FetchUrgency, Keyspace, Pins, RowNeed } from "../../../storage/store/index.ts";
 import { AdmissionControl, SMALL_REQUESTS_MIN } from "../../admission/index.ts";
+import type { ChangeObserver } from "../change-observer.ts";
 import type { InternalRequest, JobServices } from "../feature.ts";
 import { encodeFieldsMax } from "../internal-commands.ts";
 import {
@@ -10,7 +11,9 @@ import {
   EXPIRY_BATCH_KEYS,
   EXPIRY_FULL_SWEEP_MS,
   EXPIRY_LATE_MS,
+  EXPIRY_REPORTED_SWEEP_MS,
   EXPIRY_SWEEP_MS,
+  EXPIRY_UNREPORTED_MS_MAX,
 } from "./active-expiry.ts";
 
 /** A leader whose store answers at once, and whose proposals are answered when the test says so. */
@@ -43,6 +46,15 @@ class World {
     return this.pages.splice(0, 1).map((page) => ({ slot: at, key: page, isPage: true }));
   };
   readonly looked: string[] = [];
+  readonly reports: { reportsExpiry: boolean; observer: ChangeObserver | undefined } = {
+    reportsExpiry: false,
+    observer: undefined,
+  };
+  /** The keys whose rows differ from the index. */
+  readonly rows: Map<string, number> = new Map();
+  readonly expiryOf = (_what: ExpiryKind, _slot: Slot, key: Uint8Array): number | undefined =>
+    this.rows.get(latin1(key));
+  flushesAsked = 0;
   /** That are not in memory, each known when the one before it is. */
   readonly pages: string[] = [];
   nowMs = 0;
@@ -74,7 +86,7 @@ class World {
     };
     const dependencies = {
       env,
-      store: { findExpired },
+      store: { findExpired, flushExpiredSoon: () => (this.flushesAsked += 1) },
       activeExpiry: true,
       admission: this.admission,
     };
@@ -261,4 +273,37 @@ describe("a batch passes admission control like any expensive write", () => {
     late.add(["c", late.clockMs - EXPIRY_LATE_MS - 1]);
     expect(late.tick(EXPIRY_SWEEP_MS)).toEqual(["c"]);
   });
+});
+
+test("keys that are gone or have a new TTL are not proposed, although the index still lists them", () => {
+  world.add(["gone", 1], ["renewed", 2], ["expired", 3]);
+  world.rows.set("gone", -1).set("renewed", world.clockMs + 1);
+  expect(world.tick(EXPIRY_SWEEP_MS)).toEqual(["expired"]);
+  world.applied();
+  expect([world.tick(EXPIRY_SWEEP_MS), world.pinned]).toEqual([[], 0]);
+});
+
+test("while clients wait to hear of expired keys, sweeps are frequent, and go back only after a flush", () => {
+  world.reports.reportsExpiry = true;
+  world.expiry.flushed(500);
+  for (let sweep = 0; sweep < 2; sweep += 1) world.tick(EXPIRY_REPORTED_SWEEP_MS);
+  world.add(["flushed late", 600]);
+  world.expiry.flushed(700);
+  expect(world.tick(EXPIRY_REPORTED_SWEEP_MS)).toEqual(["flushed late"]);
+  expect([world.asked, world.flushesAsked]).toEqual([[0, world.clockMs, 500], 3]);
+});
+
+test.each(["keys", "members"] as const)("caches are flushed while expired %s wait for too long", (what) => {
+  const late = new World(undefined, what);
+  let flushes = 0;
+  late.reports.observer = { changed: () => {}, allChanged: () => (flushes += 1) };
+  const flushesAfter = (ms: number): number => {
+    late.clockMs += ms;
+    late.tick(ms);
+    return flushes;
+  };
+  late.add(["waiting", late.clockMs]);
+  expect([0, EXPIRY_UNREPORTED_MS_MAX, 1, 1, EXPIRY_UNREPORTED_MS_MAX].map(flushesAfter)).toEqual([0, 0, 1, 1, 2]);
+  late.applied();
+  expect(flushesAfter(2 * EXPIRY_UNREPORTED_MS_MAX)).toBe(2);
 });

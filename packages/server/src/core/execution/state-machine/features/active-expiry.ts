@@ -5,9 +5,17 @@ import type { Reply } from "../../commands/index.ts";
 import type { KeyCounts } from "../counts.ts";
 import { InternalRequest, type JobReplica, type JobServices, type LeaderJob } from "../feature.ts";
 import { EXPIRE_FIELDS, EXPIRE_KEY, encodeFieldsMax } from "../internal-commands.ts";
+import type { KeyReports } from "../key-reports.ts";
 
 /** A shard's leader looks this often for expired keys that still take space. */
 export const EXPIRY_SWEEP_MS = 1_000;
+/** This replaces EXPIRY_SWEEP_MS for keys while clients wait for invalidations or for `expired` events. */
+export const EXPIRY_REPORTED_SWEEP_MS = 200;
+/**
+ * A key is invalidated when it is deleted. While keys wait for that for longer than this, the caches of tracking clients
+ * are flushed at this interval instead.
+ */
+export const EXPIRY_UNREPORTED_MS_MAX = 2_500;
 /** At this interval a sweep starts at the beginning of the expiry index, whatever earlier sweeps have covered. */
 export const EXPIRY_FULL_SWEEP_MS = 60_000;
 /** The keys in one batch. There is at most one batch per tick, so a shard deletes up to 10,000 keys a second. */
@@ -30,6 +38,12 @@ export const EXPIRY_LATE_MS: number = 15 * 60_000;
 export interface ExpiryState {
   readonly keyspace: Keyspace;
   readonly counts: Pick<KeyCounts, "expiring" | "hashesWithTtls">;
+  readonly reports: Pick<KeyReports, "reportsExpiry" | "observer">;
+  /**
+   * The time at which the key, or its first field, expires now. It is 0 or negative if there is nothing to delete, and
+   * undefined if the row is not in memory.
+   */
+  expiryOf(what: ExpiryKind, slot: Slot, key: Uint8Array): number | undefined;
   /**
    * A hint for prefetching: the rows that are not in memory and that deleting the hash's fields expired by `clockMs`
    * will need.
@@ -60,8 +74,15 @@ export class ActiveExpiry implements LeaderJob, ScheduledWork {
   /** The log time of the durably flushed state, now and at the start of the running sweep. */
   #flushedMs = 0;
   #flushedAtBeginMs = 0;
+  /** A flush has completed since the latest sweep began. */
+  #hasFlushed = false;
+  /** The time up to which the index was last read. */
+  #untilMs = 0;
   #sweptMs = Number.NEGATIVE_INFINITY;
   #fullSweepMs = Number.NEGATIVE_INFINITY;
+  /** When the oldest key or field of the latest batch has expired. It is infinite once no batch is left. */
+  #oldestMs = Number.POSITIVE_INFINITY;
+  #cachesFlushedMs = Number.NEGATIVE_INFINITY;
   /** A batch is being looked up, waits for admission, or is in flight. */
   #busy = false;
   /** The batch that waits for admission. */
@@ -81,6 +102,7 @@ export class ActiveExpiry implements LeaderJob, ScheduledWork {
   /** The store has durably flushed the state as of this log time. */
   flushed(logTimeMs: number): void {
     this.#flushedMs = logTimeMs;
+    this.#hasFlushed = true;
   }
 
   leadershipLost(): void {
@@ -90,6 +112,7 @@ export class ActiveExpiry implements LeaderJob, ScheduledWork {
     this.#fullSweepMs = Number.NEGATIVE_INFINITY;
     this.#busy = false;
     this.#unfinished = [];
+    this.#oldestMs = Number.POSITIVE_INFINITY;
     if (this.#batch !== undefined) release(this.#batch);
     this.#batch = undefined;
   }
@@ -101,7 +124,11 @@ export class ActiveExpiry implements LeaderJob, ScheduledWork {
   }
 
   tick(nowMs: number): void {
-    if (this.#busy || !this.#mayRemove) return;
+    this.#flushCachesIfLate(nowMs);
+    if (!this.#mayRemove) return;
+    const isPrompt = this.#what === "keys" && this.#state.reports.reportsExpiry;
+    if (isPrompt) this.#node.store.flushExpiredSoon();
+    if (this.#busy) return;
     if (this.#unfinished.length > 0) {
       const expiries = this.#unfinished;
       this.#unfinished = [];
@@ -109,20 +136,33 @@ export class ActiveExpiry implements LeaderJob, ScheduledWork {
       return this.#prepare({ expiries, pins: [] });
     }
     if (this.#next === undefined) {
-      if (nowMs - this.#sweptMs < EXPIRY_SWEEP_MS) return;
-      this.#begin(nowMs);
+      if (nowMs - this.#sweptMs < (isPrompt ? EXPIRY_REPORTED_SWEEP_MS : EXPIRY_SWEEP_MS)) return;
+      this.#begin(nowMs, isPrompt);
     }
     this.#busy = true;
     this.#find();
   }
 
-  #begin(nowMs: number): void {
+  #flushCachesIfLate(nowMs: number): void {
+    const { observer } = this.#state.reports;
+    if (observer === undefined || nowMs - this.#cachesFlushedMs < EXPIRY_UNREPORTED_MS_MAX) return;
+    if (this.#node.env.wallMs() - this.#oldestMs <= EXPIRY_UNREPORTED_MS_MAX) return;
+    mark("tracking: expiry is late");
+    this.#cachesFlushedMs = nowMs;
+    observer.allChanged();
+  }
+
+  /** Only a flush adds keys to the index. Until the next one, frequent sweeps need not read any part of it twice. */
+  #begin(nowMs: number, isPrompt: boolean): void {
+    const resumeMs = isPrompt && !this.#hasFlushed ? this.#untilMs : 0;
+    this.#hasFlushed = false;
     this.#sweptMs = nowMs;
+    this.#next = Math.max(this.#beginMs, resumeMs);
     if (nowMs - this.#fullSweepMs >= EXPIRY_FULL_SWEEP_MS) {
       this.#fullSweepMs = nowMs;
       this.#beginMs = 0;
+      this.#next = 0;
     }
-    this.#next = this.#beginMs;
     this.#flushedAtBeginMs = this.#flushedMs;
   }
 
@@ -130,6 +170,7 @@ export class ActiveExpiry implements LeaderJob, ScheduledWork {
     const reign = this.#reign;
     const untilMs = Math.floor(this.#node.env.wallMs());
     const { keyspace } = this.#state;
+    this.#untilMs = untilMs;
     this.#node.store.findExpired(keyspace, this.#what, this.#next ?? 0, untilMs, EXPIRY_BATCH_KEYS, (expiries) => {
       if (this.#reign === reign) this.#found(keyspace, expiries);
     });
@@ -141,12 +182,22 @@ export class ActiveExpiry implements LeaderJob, ScheduledWork {
       this.#beginMs = this.#flushedAtBeginMs;
       this.#sweptMs = this.#node.env.monotonicMs();
     }
-    if (expiries.length === 0) {
-      this.#busy = false;
-      return;
-    }
+    if (expiries.length === 0) return this.#endBatch();
     const needs = expiries.map(({ slot, key }) => ({ slot, key, headOnly: this.#what === "keys" }));
     this.#fetch({ expiries, pins: [] }, needs);
+  }
+
+  #endBatch(): void {
+    this.#busy = false;
+    if (this.#next === undefined && this.#unfinished.length === 0) this.#oldestMs = Number.POSITIVE_INFINITY;
+  }
+
+  /** The index changes only with a flush, so it still lists what earlier sweeps have deleted, and TTLs that have changed. */
+  #stillExpired(expiries: readonly Expiry[], clockMs: number): Expiry[] {
+    return expiries.flatMap((listed) => {
+      const expiresAtMs = this.#state.expiryOf(this.#what, listed.slot, latin1Bytes(listed.key)) ?? listed.expiresAtMs;
+      return expiresAtMs > 0 && expiresAtMs <= clockMs ? [{ ...listed, expiresAtMs }] : [];
+    });
   }
 
   #fetch(batch: Batch, needs: readonly RowNeed[]): void {
@@ -164,8 +215,14 @@ export class ActiveExpiry implements LeaderJob, ScheduledWork {
 
   /** Fetches level by level, because only the head rows and the inner pages tell which leaves hold the fields. */
   #prepare(batch: Batch): void {
-    const { expiries } = batch;
     const clockMs = Math.floor(this.#node.env.wallMs());
+    const expiries = this.#stillExpired(batch.expiries, clockMs);
+    batch.expiries = expiries;
+    this.#oldestMs = Math.min(...expiries.map(({ expiresAtMs }) => expiresAtMs));
+    if (expiries.length === 0) {
+      release(batch);
+      return this.#endBatch();
+    }
     const missing =
       this.#what === "keys"
         ? []
@@ -210,7 +267,7 @@ export class ActiveExpiry implements LeaderJob, ScheduledWork {
       if (this.#reign !== reign) return;
       // Some keys may not have been deleted, so the next sweep starts at the beginning.
       if (!all) this.#fullSweepMs = Number.NEGATIVE_INFINITY;
-      this.#busy = false;
+      this.#endBatch();
     };
     const more = isAboutKeys ? [] : [encodeFieldsMax(membersOfEach(expiries))];
     for (const ending of expiries) {
@@ -229,7 +286,7 @@ export class ActiveExpiry implements LeaderJob, ScheduledWork {
 
 /** Expired keys, or hashes with expired fields, whose rows are pinned in memory. */
 interface Batch {
-  readonly expiries: readonly Expiry[];
+  expiries: readonly Expiry[];
   readonly pins: Pins[];
 }
 

@@ -1,4 +1,6 @@
 import { ByteReader } from "../../../base/index.ts";
+import { nextExpiryOf } from "../../../storage/btree/index.ts";
+import { RowKind } from "../../../storage/store/index.ts";
 import {
   deleteExpiredFields,
   EXPIRED_FIELDS,
@@ -21,6 +23,15 @@ export function expiryFeature(state: ShardState): ShardFeature<"time" | "expireK
   const expiryState: ExpiryState = {
     keyspace,
     counts,
+    get reports() {
+      return context.reports;
+    },
+    expiryOf(what, slot, key) {
+      if (state.ownership.excludes(slot)) return 0;
+      if (what === "keys") return keyspace.expiryOf(slot, key);
+      const row = keyspace.get(slot, key, false);
+      return row === undefined ? undefined : row?.kind === RowKind.hash ? nextExpiryOf(row.payload) : 0;
+    },
     missingForFields(slot, key, fieldsMax, clockMs) {
       context.setClock(applied.logTimeMs, Math.max(applied.logTimeMs, clockMs));
       context.begin(limits);

@@ -3,6 +3,7 @@ import type { UnlinkedPage } from "../../../storage/btree/index.ts";
 import { newRow, type RowKind } from "../../../storage/store/index.ts";
 import { type KeyEvent, type Reply, type RowChange, replyBytes } from "../../commands/index.ts";
 import { type LibraryUpdate, readLibraryUpdate, writeLibraryUpdate } from "../../scripting/index.ts";
+import { NO_WRITER, type WriterId } from "../change-observer.ts";
 import type { CommandOrigin } from "../entry.ts";
 import { readKeyEvents, writeKeyEvents } from "../key-event-format.ts";
 import {
@@ -73,8 +74,8 @@ export interface ShardChanges {
   readonly release?: Release | undefined;
   readonly acquisition?: Acquisition | undefined;
   readonly libraries?: LibraryUpdate | undefined;
-  /** For each of `rows`, the chain id of the only connection that has written it, or NO_CHAIN. It may be empty. */
-  readonly writers?: readonly number[] | undefined;
+  /** For each of `rows`, its only writer, or NO_WRITER. It may be empty. */
+  readonly writers?: readonly WriterId[] | undefined;
   /** The keyspace notifications that the shard's leader sends when it applies the changes. */
   readonly events?: readonly KeyEvent[] | undefined;
 }
@@ -153,6 +154,24 @@ export const readSessionReply = (input: ByteReader): SessionReply => ({
   reply: readFlag(input) ? readPieces(input) : decodeReply(input),
 });
 
+/** The rows of one request follow each other, so a writer is left out if it repeats the previous one. */
+function writeWriters(out: ByteWriter, writers: readonly WriterId[]): void {
+  let previous = NO_WRITER;
+  writeList(out, writers, (_, writer) => {
+    writeOptionalBlock(out, writer === previous ? null : latin1Bytes(writer));
+    previous = writer;
+  });
+}
+
+function readWriters(input: ByteReader): WriterId[] {
+  let writer = NO_WRITER;
+  return readList(input, () => {
+    const bytes = readOptionalBlock(input);
+    if (bytes !== null) writer = latin1(bytes);
+    return writer;
+  });
+}
+
 export function writeChanges(out: ByteWriter, changes: ShardChanges): void {
   writeList(out, changes.flushes, (_, database) => out.u8(database));
   writeList(out, changes.values, writeValue);
@@ -163,7 +182,7 @@ export function writeChanges(out: ByteWriter, changes: ShardChanges): void {
   writeOptional(out, changes.release, writeRelease);
   writeOptional(out, changes.acquisition, writeAcquisition);
   writeOptional(out, changes.libraries, writeLibraryUpdate);
-  writeOptional(out, changes.writers, (_, writers) => writeList(out, writers, (_, writer) => out.u32(writer)));
+  writeOptional(out, changes.writers, writeWriters);
   writeOptional(out, changes.events, writeKeyEvents);
 }
 
@@ -178,6 +197,6 @@ export const readChanges = (input: ByteReader): ShardChanges => ({
   release: readOptional(input, readRelease),
   acquisition: readOptional(input, readAcquisition),
   libraries: readOptional(input, readLibraryUpdate),
-  writers: readOptional(input, () => readList(input, () => input.u32())),
+  writers: readOptional(input, readWriters),
   events: readOptional(input, readKeyEvents),
 });

@@ -42,11 +42,12 @@ const changes: ShardChanges = {
         name: "new",
         sha: "cd",
         code: utf8Bytes("#!lua"),
+        imageBytes: 65_536,
         functions: [{ name: "f", flags: 1, description: utf8Bytes("d") }],
       },
     ],
   },
-  writers: [77, 0],
+  writers: ["n 77", "n 77", ""],
   events: [{ name: "hset", database: 3, key: key.key }],
 };
 

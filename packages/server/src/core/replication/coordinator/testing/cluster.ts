@@ -11,6 +11,7 @@ import {
 import {
   type CommandSpec,
   commandByName,
+  type EventSink,
   errorReply,
   type Reply,
   shardCommandOf,
@@ -84,6 +85,12 @@ export class TestCluster {
   readonly messages: { readonly group: GroupId; readonly request: Request }[] = [];
   /** These shards answer every message with the error. */
   readonly failures: Map<GroupId, (spec: CommandSpec) => string | undefined> = new Map();
+  /** The coordinator records the keyspace events of these classes. */
+  readonly events: { -readonly [Name in keyof EventSink]: EventSink[Name] } = {
+    classes: "",
+    recordsMisses: false,
+    send: () => undefined,
+  };
   readonly #rerouted: Rerouted[] = [];
   readonly #replica: { term: number };
   #random = 0;
@@ -129,7 +136,7 @@ export class TestCluster {
         reroute: (_: GroupId, items: Rerouted[]) => this.#rerouted.unshift(...items),
         retry: () => undefined,
       }),
-      scripts: () => ({ engine: testEngine, onEffect: () => undefined }),
+      scripts: () => ({ engine: testEngine, onEffect: () => undefined, events: this.events }),
       proposeEdit: (edit: MapEdit, complete: () => void) => {
         this.map = editMap(this.map, edit, this.map.version + 1);
         complete();

@@ -122,7 +122,7 @@ export class TestShard {
     return rows.filter(([key]) => keyClass(key) === RowClass.page).length;
   }
 
-  apply(opcode: number, at: Slot, args: readonly Uint8Array[], origin?: CommandOrigin): Reply {
+  apply(opcode: number, at: Slot, args: readonly Uint8Array[], origin?: CommandOrigin, writer?: string): Reply {
     const encoder = new EntryEncoder();
     encoder.add(opcode, at, origin, args);
     const { machine } = this;
@@ -131,7 +131,7 @@ export class TestShard {
     let reply: Reply | undefined;
     const pins: Pins[] = [];
     for (;;) {
-      const missing = machine.apply(entry, { reply: (_, given) => (reply = given) });
+      const missing = machine.apply(entry, { reply: (_, given) => (reply = given), writerAt: () => writer });
       this.#keyspace.applied(machine.applied.index);
       if (missing === undefined) break;
       if (machine.keysNeeded !== undefined) this.#listKeys(machine.keysNeeded);

@@ -1,7 +1,7 @@
 import { assert, type GroupId, META_GROUP, type Slot } from "../../../base/index.ts";
 import type { User } from "../../../execution/acl/index.ts";
 import { type CommandSpec, needsCoordinator, type Reply, replyBytes } from "../../../execution/commands/index.ts";
-import { type CommandOrigin, NO_CHAIN } from "../../../execution/state-machine/index.ts";
+import { type CommandOrigin, NO_CHAIN, type WriterId } from "../../../execution/state-machine/index.ts";
 import { type CostedRequest, NO_SCRIPT } from "../../dispatch/index.ts";
 import { type CommandStatistics, recordReply, type Sender, type TimedRequest } from "../../statistics/index.ts";
 import type { TrackedRead } from "../../tracking/index.ts";
@@ -105,6 +105,10 @@ export class InFlightRequest extends ReplyEntry implements CostedRequest, TimedR
 
   get client(): number {
     return this.owner.id;
+  }
+
+  get writer(): WriterId | undefined {
+    return this.tracked?.writer;
   }
 
   get unwanted(): boolean {

@@ -3,6 +3,7 @@ import type { ReplyMemory } from "../../../execution/admission/index.ts";
 import { type Reply, replyBytes } from "../../../execution/commands/index.ts";
 import { ReplyWriter } from "../../../execution/resp/index.ts";
 import type { PushedMessage } from "../../pubsub/index.ts";
+import type { CommandTimer } from "../../statistics/index.ts";
 import type { ClientSocket } from "./client-socket.ts";
 import { DeferredReply } from "./deferred-reply.ts";
 import { COORDINATOR, InFlightRequest, ReplyEntry } from "./in-flight-request.ts";
@@ -51,8 +52,10 @@ export class ReplyQueue {
   readonly #send: (bytes: Uint8Array) => boolean;
   readonly #order: ShardOrder;
   readonly #largeFromBytes: number;
+  readonly #timer: Pick<CommandTimer, "checkReply">;
 
-  constructor(socket: ClientSocket, order: ShardOrder, memory: ReplyMemory) {
+  constructor(socket: ClientSocket, order: ShardOrder, memory: ReplyMemory, timer: Pick<CommandTimer, "checkReply">) {
+    this.#timer = timer;
     this.streamed = new StreamedReplies(socket, memory);
     this.#largeFromBytes = memory.limits.largeBytes;
     this.#socket = socket;
@@ -180,7 +183,8 @@ export class ReplyQueue {
     let entry: ReplyEntry | undefined = request;
     while (entry?.reply !== undefined) {
       if (entry !== request) this.#countWaiting(entry.reply, -1);
-      this.#write(entry.reply);
+      const bytes = this.#write(entry.reply);
+      if (entry instanceof InFlightRequest) this.#timer.checkReply(entry, bytes);
       entry.tracked?.replied(entry.reply);
       this.length -= 1;
       if (entry === this.#messagesAfter) this.#messagesAfter = undefined;
@@ -301,15 +305,23 @@ export class ReplyQueue {
     return held + bytes > CONNECTION_OUTPUT_BYTES_MAX;
   }
 
-  #write(reply: Reply): void {
+  /** Returns the `replyBytes` of a command's reply that is sent, and otherwise 0. */
+  #write(reply: Reply): number {
     // As in Redis, CLIENT REPLY does not suppress pub/sub messages or subscription confirmations.
-    if (reply.type === "push" || reply.type === "several") return this.out.reply(reply);
+    if (reply.type === "push" || reply.type === "several") {
+      this.out.reply(reply);
+      return 0;
+    }
     if (this.#silent > 0) {
       this.#silent -= 1;
-      return;
+      return 0;
     }
-    if (replyBytes(reply) <= this.#largeFromBytes) return this.out.reply(reply);
-    this.streamed.add(reply, this.out);
-    this.isBackedUp = true;
+    const bytes = replyBytes(reply);
+    if (bytes <= this.#largeFromBytes) this.out.reply(reply);
+    else {
+      this.streamed.add(reply, this.out);
+      this.isBackedUp = true;
+    }
+    return bytes;
   }
 }

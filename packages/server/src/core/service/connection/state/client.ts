@@ -10,6 +10,7 @@ import {
   type RespVersion,
 } from "../../../execution/resp/index.ts";
 import type { PubSubClient, PushedMessage, Subscriber } from "../../pubsub/index.ts";
+import type { CommandTimer } from "../../statistics/index.ts";
 import type { Tracker, TrackingClient } from "../../tracking/index.ts";
 import {
   type ClientSocket,
@@ -120,10 +121,12 @@ export abstract class Client implements RequestOwner, PubSubClient, TrackingClie
       input,
       backlogs,
       replyMemory,
+      timer,
       node,
     }: {
       readonly node: LimitsSource;
       readonly replyMemory: ReplyMemory;
+      readonly timer: CommandTimer;
       readonly input: InputBudget;
       readonly backlogs: Backlogs<Client>;
     },
@@ -139,7 +142,7 @@ export abstract class Client implements RequestOwner, PubSubClient, TrackingClie
     this.activeMs = nowMs;
     this.backlog = new InputBacklog(this, backlogs);
     this.parser = new RequestParser(input, access, node);
-    this.replies = new ReplyQueue(socket, this.order, replyMemory);
+    this.replies = new ReplyQueue(socket, this.order, replyMemory, timer);
     this.user = access.initial;
   }
 

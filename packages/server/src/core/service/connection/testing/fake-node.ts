@@ -317,11 +317,13 @@ export class FakeNode implements NodeApi {
     for (const listener of this.#onMap) listener();
   }
 
+  #writers = 0;
   /** Tests call the listener themselves. */
   readonly keyChanges: KeyChanges & { listener?: ChangeListener; coversAll: boolean } = {
     coversAll: true,
     covers: () => this.keyChanges.coversAll,
     renew: () => {},
+    newWriter: () => `fake ${(this.#writers += 1)}`,
     listen: (listener) => {
       this.keyChanges.listener = listener;
     },
