@@ -442,3 +442,23 @@ test("the nodes of one zone share its replicas evenly", () => {
   model.settle();
   expect([1, 2, 3, 4].map((number) => loadOf(model, number))).toEqual([5, 9, 9, 4]);
 });
+
+test("the work of one round grows linearly with the number of shards", () => {
+  /** Counts how often a round reads the node of a replica. */
+  const workOf = (shards: number, isDraining: boolean): number => {
+    const model = new Model(4, shards, 3);
+    model.operator((draft) => (isDraining ? draft.leave(nodeNamed(4).id, { why: "drained" }) : draft.set({})));
+    let reads = 0;
+    for (const member of placementsOf(model.map).flatMap(({ replicas }) => replicas)) {
+      const { node } = member;
+      const get = (): NodeId => {
+        reads += 1;
+        return node;
+      };
+      Object.defineProperty(member, "node", { get });
+    }
+    model.turn(() => false);
+    return reads;
+  };
+  for (const isDraining of [true, false]) expect(workOf(400, isDraining)).toBeLessThan(4.5 * workOf(100, isDraining));
+});

@@ -2,7 +2,7 @@ import { type GroupId, META_GROUP, type NodeId, type ReplicaId, type Term } from
 import { reinstateReturnedNode, replaceDeadNode } from "./auto-replace.ts";
 import { MembershipDraft } from "./draft.ts";
 import { type MembersChange, membershipOf } from "./membership.ts";
-import { bestMove, plannedNodesOf, replicaCountsOf, zonePeersOf } from "./placement.ts";
+import { bestMove, plannedNodesOf, zonePeersOf } from "./placement.ts";
 import type { ClusterMap, ReplicaInfo } from "./types.ts";
 
 /** More replicas than this make the meta group slower and hardly safer. */
@@ -155,8 +155,7 @@ class ClusterView {
     const { draft } = this;
     const hosts = plannedNodesOf({ replicas: draft.replicasOf(group) }).filter((node) => this.staying.includes(node));
     const peersOf = (node: NodeId): number => zonePeersOf(draft.map, node, hosts);
-    const loadOf = replicaCountsOf(draft.placements);
-    return (left, right) => peersOf(left) - peersOf(right) || loadOf(left) - loadOf(right);
+    return (left, right) => peersOf(left) - peersOf(right) || draft.plannedCountOf(left) - draft.plannedCountOf(right);
   }
 
   /** Returns the best reachable node for another replica of the group. */
@@ -289,13 +288,16 @@ function forgetNodes({ draft }: ClusterView): void {
 function balance(view: ClusterView): void {
   const { draft, staying, seen } = view;
   if (staying.length < 2 || !staying.every((node) => seen.isUp(node))) return;
-  const move = bestMove(draft.map, draft.placements, staying);
+  const { placements } = draft;
+  const move = bestMove(draft.map, placements, staying);
   // The group then has a replica too many, and `surplusOf` chooses the one that leaves.
   if (move !== undefined) return draft.assignReplica(move.group, move.to);
-  const leads = (node: NodeId): number => draft.placements.filter(({ replicas }) => replicas[0]?.node === node).length;
+  const preferred = new Map<NodeId | undefined, number>();
+  for (const { replicas } of placements) preferred.set(replicas[0]?.node, (preferred.get(replicas[0]?.node) ?? 0) + 1);
+  const leads = (node: NodeId): number => preferred.get(node) ?? 0;
   const byLeads = [...staying].sort((left, right) => leads(left) - leads(right));
   for (const fewest of byLeads) {
-    const given = draft.placements.find(({ replicas }) => {
+    const given = placements.find(({ replicas }) => {
       const first = replicas[0];
       return (
         first !== undefined && leads(first.node) - leads(fewest) > 1 && replicas.some(({ node }) => node === fewest)

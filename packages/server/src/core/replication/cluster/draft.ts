@@ -7,6 +7,7 @@ import {
   placementsOf,
   REMOVED_REPLICAS_MAX,
 } from "./membership.ts";
+import { plannedNodesOf } from "./placement.ts";
 import { type ClusterMap, type LeavingNode, type Membership, type NodeInfo, type ReplicaInfo } from "./types.ts";
 
 /** Builds a membership change from one version of the cluster map. */
@@ -17,6 +18,8 @@ export class MembershipDraft {
   readonly #placements: Map<GroupId, readonly ReplicaInfo[]>;
   #membership: Omit<Membership, "version">;
   #changed = false;
+  /** The result of `plannedCountOf` for each node. It is counted at the first use, and then kept up to date. */
+  #counts: Map<NodeId, number> | undefined;
 
   constructor(map: ClusterMap) {
     this.#map = map;
@@ -50,6 +53,27 @@ export class MembershipDraft {
     return this.#placements.get(group) ?? [];
   }
 
+  /** The number of replicas that the node hosts once the planned moves are complete. */
+  plannedCountOf(node: NodeId): number {
+    if (this.#counts === undefined) {
+      this.#counts = new Map();
+      for (const replicas of this.#placements.values()) this.#count(replicas, 1);
+    }
+    return this.#counts.get(node) ?? 0;
+  }
+
+  #place(group: GroupId, replicas: readonly ReplicaInfo[]): void {
+    this.#count(this.replicasOf(group), -1);
+    this.#count(replicas, 1);
+    this.#placements.set(group, replicas);
+  }
+
+  #count(replicas: readonly ReplicaInfo[], step: 1 | -1): void {
+    const counts = this.#counts;
+    if (counts === undefined) return;
+    for (const node of plannedNodesOf({ replicas })) counts.set(node, (counts.get(node) ?? 0) + step);
+  }
+
   set(parts: Partial<Omit<Membership, "version">>): void {
     this.#membership = { ...this.#membership, ...parts };
     this.#changed = true;
@@ -70,7 +94,7 @@ export class MembershipDraft {
   assignReplica(group: GroupId, node: NodeId): void {
     const replica = this.#membership.nextReplica as ReplicaId;
     this.set({ nextReplica: replica + 1 });
-    this.#placements.set(group, [...this.replicasOf(group), { replica, node }]);
+    this.#place(group, [...this.replicasOf(group), { replica, node }]);
   }
 
   /** Marks the replica as leaving, because another replica replaces it. */
@@ -90,13 +114,13 @@ export class MembershipDraft {
 
   #replace(group: GroupId, replica: ReplicaId, change: (member: ReplicaInfo) => ReplicaInfo): void {
     const members = this.replicasOf(group).map((member) => (member.replica === replica ? change(member) : member));
-    this.#placements.set(group, members);
+    this.#place(group, members);
     this.#changed = true;
   }
 
   /** Drops the replica from the map. No Raft configuration may include it, now or later. */
   retire(group: GroupId, replica: ReplicaId): void {
-    this.#placements.set(
+    this.#place(
       group,
       this.replicasOf(group).filter((other) => other.replica !== replica),
     );
@@ -105,13 +129,13 @@ export class MembershipDraft {
 
   /** Drops all replicas of a group that has lost its quorum, without a record of their removal. */
   clear(group: GroupId): void {
-    this.#placements.set(group, []);
+    this.#place(group, []);
     this.#changed = true;
   }
 
   /** Lists an existing replica again, even if it was due to be deleted. */
   restore(group: GroupId, member: ReplicaInfo): void {
-    this.#placements.set(group, [...this.replicasOf(group), member]);
+    this.#place(group, [...this.replicasOf(group), member]);
     this.set({ removed: this.#membership.removed.filter((replica) => replica !== member.replica) });
   }
 
@@ -119,7 +143,7 @@ export class MembershipDraft {
   prefer(group: GroupId, replica: ReplicaId): void {
     const replicas = this.replicasOf(group);
     const first = replicas.filter((other) => other.replica === replica);
-    this.#placements.set(group, [...first, ...replicas.filter((other) => other.replica !== replica)]);
+    this.#place(group, [...first, ...replicas.filter((other) => other.replica !== replica)]);
     this.#changed = true;
   }
 

@@ -14,7 +14,7 @@ export const plannedNodesOf = ({ replicas }: Pick<Placement, "replicas">): NodeI
   replicas.filter(({ leaves }) => leaves === undefined).map(({ node }) => node);
 
 /** Counts the replicas that each node hosts once the planned moves are complete. */
-export function replicaCountsOf(placements: readonly Placement[]): (node: NodeId) => number {
+function replicaCountsOf(placements: readonly Placement[]): (node: NodeId) => number {
   const counts = new Map<NodeId, number>();
   for (const node of placements.flatMap(plannedNodesOf)) counts.set(node, (counts.get(node) ?? 0) + 1);
   return (node) => counts.get(node) ?? 0;
