@@ -5,13 +5,18 @@ import { STATUS_TIMEOUT_MS } from "../limits.ts";
 
 /** Equal requests within this time share their replies, so more open pages cause the other nodes no more work. */
 const SHARED_MS = 500;
-/** The maximum number of different requests in flight or shared. A page has at most five. */
-const REQUESTS_MAX = 64;
+/** An open page asks for the samples of about the last 40 s. A request for older ones gets all samples. */
+const RECENT_MS = 60_000;
+/** The topics whose reports are samples over time. */
+const SERIES: readonly Topic[] = ["history", "load"];
 
 export type Silence = QueryFailure | "late";
 export type Replies<T extends Topic> = ReadonlyMap<NodeId, Reports[T] | Silence>;
 
-/** Collects the reports of all nodes. */
+/**
+ * Collects the reports of all nodes. There is one query for each topic, and a second one for each series. So at most
+ * eight are in flight whatever the clients ask for, and no request can keep another from being answered.
+ */
 export class Gatherer {
   readonly #node: Pick<NodeApi, "id" | "map">;
   readonly #queries: Pick<PeerQueries, "ask">;
@@ -24,11 +29,13 @@ export class Gatherer {
     this.#reporter = reporter;
   }
 
-  /** Returns undefined if there are too many requests. */
-  gather<T extends Topic>(topic: T, afterMs: number): Promise<Replies<T>> | undefined {
-    const key = `${topic} ${afterMs}`;
+  /** A series has at least the samples after `wantedAfterMs`, and may have older ones. */
+  gather<T extends Topic>(topic: T, wantedAfterMs: number): Promise<Replies<T>> {
+    const recentMs = Date.now() - RECENT_MS;
+    const isRecent = SERIES.includes(topic) && wantedAfterMs >= recentMs;
+    const [key, afterMs] = isRecent ? [`recent ${topic}`, recentMs] : [topic, 0];
     let replies = this.#shared.get(key);
-    if (replies === undefined && this.#shared.size < REQUESTS_MAX) {
+    if (replies === undefined) {
       const asked = [...this.#node.map.nodes.keys()].map(
         async (id) => [id, (await this.#ask(id, { topic, afterMs })) as Reports[Topic] | Silence] as const,
       );
@@ -37,7 +44,7 @@ export class Gatherer {
         .finally(() => setTimeout(() => this.#shared.delete(key), SHARED_MS).unref());
       this.#shared.set(key, replies);
     }
-    return replies as Promise<Replies<T>> | undefined;
+    return replies as Promise<Replies<T>>;
   }
 
   #ask(node: NodeId, query: unknown): Promise<unknown> {

@@ -5,15 +5,17 @@ import { connect } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { text } from "node:stream/consumers";
+import { setTimeout as sleep } from "node:timers/promises";
 import { pathToFileURL } from "node:url";
 import { encodeCommand } from "@sherd/client/protocol";
-import { expect, onTestFinished, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { WebSocket } from "ws";
 import { SlotLoad } from "../../core/replication/replica/index.ts";
 import { type FakeNodeOptions } from "../../core/service/connection/testing/fake-node.ts";
 import { world } from "../../core/service/connection/testing/world.ts";
 import { type ConsoleMode, ConsolePolicy, History, Reporter } from "../../core/service/console/index.ts";
 import { consoleRoutes, startHttp } from "../../front/index.ts";
+import { InputThrottle } from "../../front/resp/input-throttle.ts";
 import { platformSecrets } from "../../platform/secrets.ts";
 import type { ClusterView, Session } from "./api.ts";
 import { Gatherer } from "./gatherer.ts";
@@ -27,7 +29,7 @@ const REMOTE = { "x-forwarded-for": "192.0.2.1" };
 const as = (credentials: string): Headers => ({ "sherd-authorization": `Basic ${btoa(credentials)}` });
 
 async function start(users: readonly string[] = [], mode: ConsoleMode = "protected", options: FakeNodeOptions = {}) {
-  const { node, connections, client: admin } = world(options, { secrets: platformSecrets });
+  const { node, connections, client: admin } = world(options, { secrets: platformSecrets, debugCommand: "local" });
   for (const user of users) expect(admin.ask("ACL", "SETUSER", ...user.split(" "))).toBe("OK");
   const directory = mkdtempSync(join(tmpdir(), "sherd-console-"));
   writeFileSync(join(directory, "index.html"), "the page");
@@ -64,7 +66,7 @@ async function start(users: readonly string[] = [], mode: ConsoleMode = "protect
     Promise.all(routes.map(async (route) => (await ask(`/console/api/${route}`, headers)).status));
   const json = async <Reply>(route: string, headers: Headers = {}) =>
     JSON.parse((await ask(`/console/api/${route}`, headers)).body) as Reply;
-  return { node, admin, connections, port: front.port, ask, tunnel, statuses, json };
+  return { node, admin, connections, front, port: front.port, ask, tunnel, statuses, json };
 }
 
 const all = (routes: readonly string[], status: number): number[] => routes.map(() => status);
@@ -191,6 +193,45 @@ test("a closed or abused WebSocket frees its client", async () => {
   closed.socket.terminate();
   abused.socket.send(new Uint8Array(300_000));
   await expect.poll(() => connections.size).toBe(1);
+});
+
+test("DEBUG for local clients is refused to one behind a proxy on this host", async () => {
+  const { tunnel } = await start([], "yes");
+  const debug = async (headers: Headers) => (await tunnel(headers)).call("DEBUG SET-ACTIVE-EXPIRE 1");
+  expect(await debug({})).toBe("+OK");
+  for (const proxied of [REMOTE, { host: "db.example" }]) expect(await debug(proxied)).toContain("not allowed");
+});
+
+test("the input of a WebSocket is throttled, also if its messages are small", async () => {
+  const arrived = vi.spyOn(InputThrottle.prototype, "arrived");
+  onTestFinished(() => arrived.mockRestore());
+  const { socket, call } = await (await start()).tunnel();
+  const bytes = encodeCommand(["SET", "a", new Uint8Array(400_000)]);
+  for (let at = 0; at < bytes.length; at += 1_000) socket.send(bytes.subarray(at, at + 1_000));
+  expect(String((await once(socket, "message"))[0])).toBe("+OK\r\n");
+  const chunks = arrived.mock.calls.map(([, length]) => length);
+  expect(chunks.reduce((sum, length) => sum + length)).toBeGreaterThan(bytes.length);
+  expect(Math.max(...chunks)).toBeGreaterThan(8 * 1024);
+  const throttled = arrived.mock.calls[0]?.[0];
+  throttled?.defer();
+  const reply = call("PING");
+  expect(await Promise.race([reply, sleep(50, "no reply")])).toBe("no reply");
+  throttled?.undefer();
+  expect(await reply).toBe("+PONG");
+});
+
+test("a node that stops answers the commands in flight, and then closes its WebSockets", async () => {
+  const { tunnel, front, node } = await start([], "protected", { manual: true });
+  const [busy, idle] = [await tunnel(), await tunnel()];
+  const reply = busy.call("SET a 1");
+  await expect.poll(() => node.waiting.length).toBe(1);
+  const closed = front.close();
+  // 1005 is an orderly close without a reason. A destroyed socket gives 1006.
+  expect((await once(idle.socket, "close"))[0]).toBe(1005);
+  node.answerAll();
+  node.pass();
+  expect(await reply).toBe("+OK");
+  await closed;
 });
 
 test("a request that offers another protocol is answered as before", async () => {

@@ -5,6 +5,7 @@ import type { Connections } from "../../core/service/connection/index.ts";
 import {
   type ConsolePolicy,
   commandOfTopic,
+  isOnThisHost,
   isTopic,
   memberActionOf,
   obstacleTo,
@@ -25,7 +26,6 @@ const LOADING = new Refused(
   503,
   "The node has not loaded the users since it started, which needs a quorum of the cluster map. Try again shortly.",
 );
-const BUSY = new Refused(503, "The console has too many requests in flight. Try again shortly.");
 
 /** `status` is what `/status` and `/metrics` also reveal. */
 type Scope = "status" | "data";
@@ -54,7 +54,8 @@ export class NodeConsole implements ConsoleService {
 
   admitToCommands(request: ConsoleRequest): Refused | Admitted {
     const user = this.#admit(request, HELLO, "data");
-    return user instanceof Refused ? user : { user, needsPassword: this.#policy.needsPassword(request) };
+    if (user instanceof Refused) return user;
+    return { user, needsPassword: this.#policy.needsPassword(request), isRemote: !isOnThisHost(request) };
   }
 
   async answer(request: ConsoleRequest, route: string, query: URLSearchParams): Promise<unknown> {
@@ -118,14 +119,12 @@ export class NodeConsole implements ConsoleService {
     return user instanceof Refused ? user : { obstacle: obstacleTo(known.action, query.get("node") ?? "", this.#node) };
   }
 
-  async #status(): Promise<Refused | ClusterView> {
-    const replies = await this.#gatherer.gather("status", 0);
-    return replies === undefined ? BUSY : clusterViewOf(this.#node, replies, Date.now());
+  async #status(): Promise<ClusterView> {
+    return clusterViewOf(this.#node, await this.#gatherer.gather("status", 0), Date.now());
   }
 
-  async #gather<T extends Topic>(topic: T, afterMs: number): Promise<Refused | Gathered<T>> {
+  async #gather<T extends Topic>(topic: T, afterMs: number): Promise<Gathered<T>> {
     const replies = await this.#gatherer.gather(topic, afterMs);
-    if (replies === undefined) return BUSY;
     const reports: Gathered<T>["reports"][number][] = [];
     const missing: string[] = [];
     for (const [id, report] of replies) {

@@ -95,6 +95,13 @@ export function consoleRoutes(
       });
       return true;
     },
+    onClose() {
+      // A failure to load the library was reported with the request that needed it.
+      void tunnels?.then(
+        (loaded) => loaded.drain(),
+        () => {},
+      );
+    },
   };
 }
 

@@ -18,10 +18,11 @@ export class Refused {
   }
 }
 
-/** How the connection of a WebSocket begins. See the fields of `Client`. */
+/** How the connection of a WebSocket begins. See the fields of `Client` and `ClientSocket`. */
 export interface Admitted {
   readonly user: User;
   readonly needsPassword: boolean;
+  readonly isRemote: boolean;
 }
 
 /** Makes the console's decisions. */

@@ -1,11 +1,15 @@
 import type { IncomingMessage } from "node:http";
+import type { Socket } from "node:net";
 import type { Duplex } from "node:stream";
 import { type ServerOptions, type WebSocket, WebSocketServer } from "ws";
-import type { ClientSocket, Connections } from "../../core/service/connection/index.ts";
+import type { ClientSocket, Connection, Connections } from "../../core/service/connection/index.ts";
+import { LingeringSockets } from "../lingering-close.ts";
+import { CLOSE_SERVE_MS } from "../listen.ts";
+import { InputThrottle, ThrottledInput } from "../resp/input-throttle.ts";
 import { socketAddress } from "../resp/socket.ts";
 import { type Admitted, Refused } from "./service.ts";
 
-/** An open page has up to two. The limit leaves most HTTP connections to health checks and metrics. */
+/** An open page has up to three. The limit leaves most HTTP connections to health checks and metrics. */
 export const TUNNELS_MAX = 256;
 /** The page sends a large command in several messages, so that the connection's own limits on input apply. */
 const MESSAGE_BYTES_MAX = 256 * 1024;
@@ -13,8 +17,14 @@ const PROTOCOL = "resp";
 
 const TOO_MANY = new Refused(503, `The console already has ${TUNNELS_MAX} connections to this node.`);
 
-/** WebSockets that carry RESP. Each is a client like one on the RESP port, with the same rules and limits. */
+/**
+ * WebSockets that carry RESP. Each is a `Connection` with the ACL rules and the limits on memory of any client. As on the
+ * RESP port, input is throttled, and commands in flight get their replies before the node stops.
+ */
 export class Tunnels {
+  readonly #open = new Set<Connection>();
+  readonly #throttle = new InputThrottle();
+  readonly #lingering = new LingeringSockets();
   readonly #connections: Connections;
   readonly #server: WebSocketServer;
 
@@ -38,33 +48,87 @@ export class Tunnels {
     return undefined;
   }
 
+  /** Closes each WebSocket once it is idle. The HTTP port destroys those that remain after its grace period. */
+  drain(): void {
+    for (const connection of this.#open) connection.beginDrain();
+    setTimeout(() => {
+      for (const connection of this.#open) connection.shutDown();
+    }, CLOSE_SERVE_MS).unref();
+  }
+
   #accept(webSocket: WebSocket, { socket }: IncomingMessage, admitted: Admitted): void {
     // The `close` event follows the error and does the cleanup.
     webSocket.on("error", () => {});
-    const onSent = (): void => {
-      if (webSocket.bufferedAmount === 0) connection?.onDrain();
-    };
-    const client: ClientSocket = {
-      remoteAddress: socketAddress(socket.remoteAddress, socket.remotePort),
-      localAddress: socketAddress(socket.localAddress, socket.localPort),
-      get pendingBytes() {
-        return webSocket.bufferedAmount;
-      },
-      write(bytes) {
-        // The copy lets the caller reuse its buffer, which is usually much larger than the reply.
-        webSocket.send(Buffer.from(bytes), onSent);
-        return true;
-      },
-      pause: () => webSocket.pause(),
-      resume: () => webSocket.resume(),
-      close: () => webSocket.close(),
-      destroy: () => webSocket.terminate(),
-    };
+    const client = new WebClientSocket(webSocket, socket, admitted.isRemote, this.#lingering);
     const connection = this.#connections.open(client, false);
-    if (connection === undefined) return webSocket.close(1013, "max number of clients reached");
+    if (connection === undefined) {
+      webSocket.close(1013, "max number of clients reached");
+      this.#lingering.add(socket);
+      return;
+    }
+    this.#open.add(connection);
     connection.needsPassword = admitted.needsPassword;
     connection.user = admitted.user;
+    client.onDrain = () => connection.onDrain();
+    // The socket's chunks are counted, because one chunk can hold many small messages.
+    socket.on("data", ({ length }: Buffer) => this.#throttle.arrived(client, length));
     webSocket.on("message", (bytes: Buffer) => connection.onData(new Uint8Array(bytes)));
-    webSocket.on("close", () => connection.onClose());
+    webSocket.on("close", () => {
+      this.#open.delete(connection);
+      connection.onClose();
+    });
+  }
+}
+
+/** Adapts a WebSocket to `ClientSocket`. */
+class WebClientSocket extends ThrottledInput implements ClientSocket {
+  readonly remoteAddress: string;
+  readonly localAddress: string;
+  readonly isRemote: boolean;
+  onDrain: (() => void) | undefined;
+  readonly #webSocket: WebSocket;
+  readonly #linger: () => void;
+  #unsentMessages = 0;
+  #isClosing = false;
+
+  constructor(webSocket: WebSocket, socket: Socket, isRemote: boolean, lingering: LingeringSockets) {
+    super(webSocket);
+    this.#webSocket = webSocket;
+    this.#linger = () => lingering.add(socket);
+    this.remoteAddress = socketAddress(socket.remoteAddress, socket.remotePort);
+    this.localAddress = socketAddress(socket.localAddress, socket.localPort);
+    this.isRemote = isRemote;
+  }
+
+  get pendingBytes(): number {
+    return this.#webSocket.bufferedAmount;
+  }
+
+  write(bytes: Uint8Array): boolean {
+    this.#unsentMessages += 1;
+    // The copy lets the caller reuse its buffer, which is usually much larger than the reply.
+    this.#webSocket.send(Buffer.from(bytes), () => {
+      this.#unsentMessages -= 1;
+      if (this.#unsentMessages > 0) return;
+      if (this.#isClosing) this.#finish();
+      else this.onDrain?.();
+    });
+    return true;
+  }
+
+  close(): void {
+    this.#isClosing = true;
+    if (this.#unsentMessages === 0) this.#finish();
+  }
+
+  destroy(): void {
+    this.#webSocket.terminate();
+  }
+
+  /** Without the lingering close, the library would wait 30 s for a client that does not confirm. */
+  #finish(): void {
+    if (this.#webSocket.readyState !== this.#webSocket.OPEN) return;
+    this.#webSocket.close();
+    this.#linger();
   }
 }

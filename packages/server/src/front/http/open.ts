@@ -13,19 +13,25 @@ export interface HttpPort extends Listen {
   readonly what: string;
   /** Connections beyond this number are closed. */
   readonly connectionsMax: number;
-  /** Takes over a connection that asks for another protocol, or returns false. `close` destroys such connections. */
+  /** Takes over a connection that asks for another protocol, or returns false. */
   readonly onUpgrade?: ((request: IncomingMessage, socket: Duplex, head: Buffer) => boolean) | undefined;
+  /** Begins to close the connections that were taken over. Those that remain after CLOSE_GRACE_MS are destroyed. */
+  readonly onClose?: (() => void) | undefined;
 }
 
 /** Starts an HTTP or HTTPS server. Rejects with the same errors as `listen`. */
 export async function openHttp(options: HttpPort, onRequest: RequestListener): Promise<Front> {
   const { server, endHandshakes } = httpServer(options, onRequest);
-  const unused = unusedConnections(server, options.tls !== undefined, options.onUpgrade !== undefined);
+  const unused = unusedConnections(server, options.tls !== undefined);
+  const upgraded = new Set<Duplex>();
   const { onUpgrade } = options;
   if (onUpgrade !== undefined) {
     server.on("upgrade", (request: IncomingMessage, socket: Duplex, head: Buffer) => {
       // Node has removed its own listener. The `close` event follows the error.
       socket.on("error", () => {});
+      unused.delete(request.socket);
+      upgraded.add(socket);
+      socket.once("close", () => upgraded.delete(socket));
       if (!onUpgrade(request, socket, head)) ignoreUpgrade(request, onRequest);
     });
   }
@@ -36,7 +42,10 @@ export async function openHttp(options: HttpPort, onRequest: RequestListener): P
     port,
     close: () =>
       new Promise((resolve) => {
-        const grace = setTimeout(() => server.closeAllConnections(), CLOSE_GRACE_MS);
+        const grace = setTimeout(() => {
+          server.closeAllConnections();
+          for (const socket of upgraded) socket.destroy();
+        }, CLOSE_GRACE_MS);
         server.close(() => {
           clearTimeout(grace);
           resolve();
@@ -44,6 +53,7 @@ export async function openHttp(options: HttpPort, onRequest: RequestListener): P
         endHandshakes();
         for (const socket of unused) socket.destroy();
         server.closeIdleConnections();
+        options.onClose?.();
       }),
   };
 }
@@ -67,16 +77,15 @@ function ignoreUpgrade(request: IncomingMessage, onRequest: RequestListener): vo
 
 /**
  * Tracks the connections that have not sent a request yet, such as those that browsers and load balancers open in
- * advance, and those that ask for an upgrade. Node's `closeIdleConnections` does not close them.
+ * advance. Node's `closeIdleConnections` does not close them.
  */
-function unusedConnections(server: Server, isSecure: boolean, upgrades: boolean): ReadonlySet<Socket> {
+function unusedConnections(server: Server, isSecure: boolean): Set<Socket> {
   const unused = new Set<Socket>();
   server.on(isSecure ? "secureConnection" : "connection", (socket: Socket) => {
     unused.add(socket);
     socket.once("close", () => unused.delete(socket));
   });
   server.on("request", ({ socket }) => unused.delete(socket));
-  if (upgrades) server.on("upgrade", ({ socket }) => unused.add(socket));
   return unused;
 }
 

@@ -14,11 +14,12 @@ export const HTTP_CONNECTIONS_MAX = 1_024;
 /** The status must arrive in time even if the disk hangs. */
 const USAGE_MS_MAX = 1_000;
 
-/** Routes that share the port. Each function returns false if the request is not for them. */
+/** Routes that share the port. The first two functions return false if the request is not for them. */
 export interface FurtherRoutes {
   /** Gets only GET and HEAD requests. */
   onRequest(request: IncomingMessage, response: ServerResponse, path: string): boolean;
   readonly onUpgrade: NonNullable<HttpPort["onUpgrade"]>;
+  readonly onClose: NonNullable<HttpPort["onClose"]>;
 }
 
 export interface HttpOptions extends Listen {
@@ -34,7 +35,8 @@ export interface HttpOptions extends Listen {
 /** Serves `/healthz`, `/readyz`, `/status` and `/metrics`. */
 export function startHttp(node: NodeApi, options: HttpOptions): Promise<Front> {
   const { further } = options;
-  const port = { ...options, what: "HTTP", connectionsMax: HTTP_CONNECTIONS_MAX, onUpgrade: further?.onUpgrade };
+  const { onUpgrade, onClose } = further ?? {};
+  const port = { ...options, what: "HTTP", connectionsMax: HTTP_CONNECTIONS_MAX, onUpgrade, onClose };
   return openHttp(port, (request, response) => {
     const [path = "", query] = (request.url ?? "").split("?", 2);
     request.resume();

@@ -47,3 +47,39 @@ export class InputThrottle {
     if (this.#deferred.size > 0) this.#scheduleReset();
   }
 }
+
+interface Pausable {
+  pause(): unknown;
+  resume(): unknown;
+}
+
+/** A socket that is read only while neither its `Connection` nor the port's `InputThrottle` has paused it. */
+export class ThrottledInput implements ThrottledSocket {
+  readonly #source: Pausable;
+  #paused = false;
+  #deferred = false;
+
+  constructor(source: Pausable) {
+    this.#source = source;
+  }
+
+  pause(): void {
+    this.#paused = true;
+    this.#source.pause();
+  }
+
+  resume(): void {
+    this.#paused = false;
+    if (!this.#deferred) this.#source.resume();
+  }
+
+  defer(): void {
+    this.#deferred = true;
+    this.#source.pause();
+  }
+
+  undefer(): void {
+    this.#deferred = false;
+    if (!this.#paused) this.#source.resume();
+  }
+}

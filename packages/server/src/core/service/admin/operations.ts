@@ -22,12 +22,12 @@ const DEBUG_REFUSED = err(
     "connection, otherwise you need to set this option when the node is started.",
 );
 
-const isLocal = (address: string): boolean =>
-  address.startsWith("127.") || address.startsWith("[::1]") || address.startsWith("[::ffff:127.");
+const isLocal = ({ remoteAddress, isRemote }: Caller["socket"]): boolean =>
+  isRemote !== true && ["127.", "[::1]", "[::ffff:127."].some((prefix) => remoteAddress.startsWith(prefix));
 
 function debug(args: readonly Uint8Array[], client: Caller, { serverInfo, node }: AdminSources): Reply {
   const { debugCommand } = serverInfo;
-  const allowed = debugCommand === "yes" || (debugCommand === "local" && isLocal(client.socket.remoteAddress));
+  const allowed = debugCommand === "yes" || (debugCommand === "local" && isLocal(client.socket));
   if (!allowed) return DEBUG_REFUSED;
   const [name, value, ...rest] = args as [Uint8Array, Uint8Array | undefined];
   const which = word(name);

@@ -93,5 +93,5 @@ export interface Caller {
   readonly user: User | undefined;
   /** True if the client is connected to the cluster port. */
   readonly redirect: boolean;
-  readonly socket: { readonly remoteAddress: string };
+  readonly socket: { readonly remoteAddress: string; readonly isRemote?: boolean };
 }

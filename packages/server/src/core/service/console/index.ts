@@ -13,7 +13,7 @@
  */
 export { HISTORY_SAMPLE_MS, History, type LoadSample, type Sample } from "./history.ts";
 export { type MemberAction, memberActionOf, obstacleTo } from "./member-actions.ts";
-export { type ConsoleMode, ConsolePolicy, type ConsoleSettings, type Visitor } from "./policy.ts";
+export { type ConsoleMode, ConsolePolicy, type ConsoleSettings, isOnThisHost, type Visitor } from "./policy.ts";
 export {
   type ClientReport,
   type ClientRow,

@@ -83,5 +83,5 @@ export class ConsolePolicy {
 }
 
 /** A proxy on this host also connects from a loopback address, but for a client elsewhere. */
-const isOnThisHost = ({ address, host, isProxied }: Visitor): boolean =>
+export const isOnThisHost = ({ address, host, isProxied }: Visitor): boolean =>
   !isProxied && LOOPBACK.test(address) && LOOPBACK.test(nameIn(host) ?? "");

@@ -2,6 +2,8 @@
 export interface ClientSocket {
   /** The client's `host:port`, for CLIENT LIST. */
   readonly remoteAddress: string;
+  /** True if the client is on another host even if `remoteAddress` is a loopback address, which is then a proxy's. */
+  readonly isRemote?: boolean;
   /** The node's `host:port`. */
   readonly localAddress: string;
   /**
