@@ -6,7 +6,7 @@ import { STOP_MS_MAX } from "../../packages/server/src/daemon/limits.ts";
 import type { ClusterStatus } from "../../packages/server/src/daemon/status-summary.ts";
 import { TestAuthority } from "../../packages/server/src/platform/tls/testing/authority.ts";
 import { run } from "../harness/external-programs.ts";
-import { CHART, type Manifest, render, settingsOf } from "../harness/kubernetes/chart.ts";
+import { CHART, CLUSTER_ID, type Manifest, render, settingsOf } from "../harness/kubernetes/chart.ts";
 import { Kubelet } from "../harness/kubernetes/kubelet.ts";
 import { eventually } from "../harness/wait.ts";
 
@@ -15,6 +15,8 @@ const NO_HELM = "not run: helm is not on the PATH";
 const SECURE = ["auth.existingSecret=password", "tls.existingSecret=certificate"];
 const BACKUP = ["backup.enabled=true", "backup.existingClaim=backups"];
 const MONITOR = ["serviceMonitor.enabled=true", "serviceMonitor.credentialsSecret=prometheus"];
+const MUTUAL = ["tls.requireClientCertificate=true", "tls.clientSecret=client"];
+const SINGLE = ["bootstrap.nodes=1", "bootstrap.replicas=1", "bootstrap.shards=1"];
 const SERVICE = "db-sherd.test.svc.cluster.local";
 const DOMAIN = "db-sherd-nodes.test.svc.cluster.local";
 const WAIT_MS = 120_000;
@@ -24,6 +26,7 @@ test("the chart passes Helm's linter, and rejects values that cannot work", asyn
   for (const values of [
     ["insecure=true", "antiAffinity=preferred", ...BACKUP],
     [...SECURE, ...BACKUP, ...MONITOR],
+    [...SECURE, ...BACKUP, ...MONITOR, ...MUTUAL],
   ]) {
     const { code, output } = await run("helm", ["lint", "--strict", CHART, ...settingsOf(values)]);
     expect(code, output).toBe(0);
@@ -38,6 +41,16 @@ test("the chart passes Helm's linter, and rejects values that cannot work", asyn
   await expect(render(...SECURE, "replicaCount=2")).rejects.toThrow("at least bootstrap.nodes");
   await expect(render(...SECURE, "resources=null")).rejects.toThrow("Set resources.limits.memory");
   await expect(render(...SECURE, "backup.enabled=true")).rejects.toThrow("Set backup.existingClaim");
+  await expect(render(...SECURE, "bootstrap.id=")).rejects.toThrow("Set bootstrap.id");
+  await expect(render(...SECURE, ...MUTUAL, "tls.clients=false")).rejects.toThrow("needs tls.existingSecret");
+  await expect(render(...SECURE, ...MUTUAL, ...BACKUP, "tls.clientSecret=")).rejects.toThrow("Set tls.clientSecret");
+  await expect(render(...SECURE, "settings.tlsCa=/etc/sherd-tls/ca.crt")).rejects.toThrow("the probes would lack");
+  const { ServiceMonitor } = await render(...SECURE, ...MUTUAL, ...MONITOR);
+  const tlsConfig = {
+    cert: { secret: { name: "client", key: "tls.crt" } },
+    keySecret: { name: "client", key: "tls.key" },
+  };
+  expect(ServiceMonitor?.spec).toMatchObject({ endpoints: [{ tlsConfig }] });
 });
 
 test("more pods and `bootstrap.done` restart no pod", async ({ skip }) => {
@@ -53,16 +66,20 @@ async function release(values: readonly string[]) {
   const manifests = await render(...values, "settings.memoryMib=512");
   const authority = await TestAuthority.create();
   const { cert, key } = await authority.make("sherd", { hosts: [SERVICE, `*.${DOMAIN}`] });
+  const client = await authority.make("client", { usage: "client" });
   const kubelet = new Kubelet(manifests["ConfigMap"] as Manifest, {
     password: { password: "a #password" },
     certificate: { "tls.crt": cert, "tls.key": key, "ca.crt": authority.text },
+    client: { "tls.crt": client.cert, "tls.key": client.key },
   });
   const { spec } = (manifests["StatefulSet"] as Manifest).spec.template;
   const running = new Map<number, { readonly child: SherdProcess; readonly address: number }>();
   const podOf = (ordinal: number) => running.get(ordinal) as NonNullable<ReturnType<typeof running.get>>;
   const probe = (which: Parameters<Kubelet["probe"]>[1], ordinal: number): Promise<boolean> =>
-    kubelet.probe(spec.containers[0], which, podOf(ordinal).address);
+    kubelet.probe(spec.containers[0], which, { name: `db-sherd-${ordinal}`, address: podOf(ordinal).address });
   const tls = values.includes("insecure=true") ? [] : ["--ca", "/etc/sherd-tls/ca.crt"];
+  if (values.includes(MUTUAL[0] as string))
+    tls.push("--cert", "/etc/sherd-tls/tls.crt", "--key", "/etc/sherd-tls/tls.key");
   return {
     manifests,
     kubelet,
@@ -88,6 +105,14 @@ async function release(values: readonly string[]) {
       const child = kubelet.start(spec, { name: "exec", address: 1, command });
       expect((await child.exited).code, child.output).toBe(0);
       return child.output;
+    },
+    async backUp(): Promise<void> {
+      const job = kubelet.start((manifests["CronJob"] as Manifest).spec.jobTemplate.spec.template.spec, {
+        name: "job",
+        address: 50,
+      });
+      expect((await job.exited).code, job.output).toBe(0);
+      expect(readdirSync(kubelet.volumeOf("job", "backups"))).not.toEqual([]);
     },
   };
 }
@@ -144,20 +169,51 @@ test("pods bootstrap, change addresses, join, lose a volume, leave, and are back
   expect((await pods.child(3).exited).code).toBe(3);
   await pods.exec("wait", "--ready");
   expect(await pods.exec("get", "key")).toBe("value");
-
-  const job = pods.kubelet.start((pods.manifests["CronJob"] as Manifest).spec.jobTemplate.spec.template.spec, {
-    name: "job",
-    address: 50,
-  });
-  expect((await job.exited).code, job.output).toBe(0);
-  expect(readdirSync(pods.kubelet.volumeOf("job", "backups"))).not.toEqual([]);
+  await pods.backUp();
 });
 
 test("without certificates, a pod joins because it has the cluster file", async ({ skip }) => {
   if (!hasHelm) skip(NO_HELM);
-  const pods = await release(["insecure=true", "bootstrap.nodes=1", "bootstrap.replicas=1", "bootstrap.shards=1"]);
+  const pods = await release(["insecure=true", ...SINGLE]);
   pods.start(0, 60);
   pods.start(1, 61);
   await pods.ready(0, 1);
   expect(await pods.exec("status")).toMatch(/db-sherd-1 +zone-1 /);
+});
+
+test("with required client certificates, the probes work, a pod joins, and the backup runs", async ({ skip }) => {
+  if (!hasHelm) skip(NO_HELM);
+  const pods = await release([...SECURE, ...MUTUAL, ...BACKUP, ...SINGLE]);
+  pods.start(1, 71);
+  expect(await pods.probe("readinessProbe", 1)).toBe(false);
+  pods.start(0, 70);
+  await pods.ready(0, 1);
+  expect([await pods.probe("startupProbe", 1), await pods.probe("livenessProbe", 1)]).toEqual([true, true]);
+  const { spec } = ((await render(...SECURE))["StatefulSet"] as Manifest).spec.template;
+  const withoutCertificate = pods.kubelet.probe(spec.containers[0], "livenessProbe", {
+    name: "db-sherd-0",
+    address: 70,
+  });
+  expect(await withoutCertificate).toBe(false);
+  await pods.exec("set", "key", "value");
+  await pods.backUp();
+});
+
+test("a new installation refuses an old volume, and one with the old id finds its data", async ({ skip }) => {
+  if (!hasHelm) skip(NO_HELM);
+  const values = ["insecure=true", ...SINGLE];
+  const pods = await release(values);
+  pods.start(0, 80);
+  await pods.ready(0);
+  await pods.exec("set", "key", "value");
+  await pods.child(0).signal("SIGTERM");
+  const first = pods.kubelet.configMap;
+  pods.kubelet.configMap = (await render(...values, `bootstrap.id=${"b".repeat(40)}`))["ConfigMap"] as Manifest;
+  pods.start(0, 81);
+  expect((await pods.child(0).exited).code).toBe(3);
+  expect(pods.child(0).output).toMatch(new RegExp(`SHERD_DATA_OTHER_CLUSTER.*${CLUSTER_ID}`));
+  pods.kubelet.configMap = first;
+  pods.start(0, 82);
+  await pods.ready(0);
+  expect(await pods.exec("get", "key")).toBe("value");
 });

@@ -11,8 +11,10 @@ image:
 # The number of pods. Further pods join by themselves. Read the manual before you lower it.
 replicaCount: 3
 
-# The cluster as it is first created. Never change `nodes`, `shards` or `replicas` afterwards: the nodes would refuse to start.
+# The cluster as it is first created. Never change `id`, `nodes`, `shards` or `replicas` afterwards: the nodes would refuse to start.
 bootstrap:
+  # Required: the output of `openssl rand -hex 20`. A node refuses a volume with another id, so never reuse one for a new cluster.
+  id: ""
   nodes: 3
   shards: 5
   replicas: 3
@@ -29,6 +31,10 @@ tls:
   existingSecret: ""
   # Whether the client ports and the HTTP port use TLS as well.
   clients: true
+  # Whether clients must present a certificate that ca.crt has signed.
+  requireClientCertificate: false
+  # A Secret with the tls.crt and tls.key that backups and Prometheus then present. It must allow only `clientAuth`.
+  clientSecret: ""
 
 # Allows running without a password or without TLS. Any pod that can reach the nodes can then read and change all data.
 insecure: false

@@ -22,7 +22,8 @@ export interface Container {
 }
 
 interface Probe {
-  readonly httpGet: { readonly path: string; readonly port: string; readonly scheme: "HTTP" | "HTTPS" };
+  readonly exec?: { readonly command: readonly string[] };
+  readonly httpGet?: { readonly path: string; readonly port: string; readonly scheme: "HTTP" | "HTTPS" };
 }
 
 export interface PodSpec {
@@ -47,7 +48,11 @@ export interface Manifest {
   };
 }
 
-export const settingsOf = (values: readonly string[]): string[] => values.flatMap((value) => ["--set", value]);
+export const CLUSTER_ID: string = "a".repeat(40);
+
+/** A later value overrides an earlier one. */
+export const settingsOf = (values: readonly string[]): string[] =>
+  [`bootstrap.id=${CLUSTER_ID}`, ...values].flatMap((value) => ["--set", value]);
 
 /** Renders the release `db` in the namespace `test`, and returns the last manifest of each kind. Throws Helm's error. */
 export async function render(...values: readonly string[]): Promise<Record<string, Manifest>> {

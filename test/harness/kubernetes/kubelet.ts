@@ -6,6 +6,7 @@ import { fileURLToPath } from "node:url";
 import { SherdProcess } from "@sherd/testkit";
 import { onTestFinished } from "vitest";
 import { newDirectory } from "../directory.ts";
+import { run } from "../external-programs.ts";
 import type { Container, Manifest, PodSpec } from "./chart.ts";
 
 const RESOLVER = fileURLToPath(new URL("resolver.cjs", import.meta.url));
@@ -30,11 +31,12 @@ export class Kubelet {
   /** The first three bytes of all addresses. They differ between test runs, which may overlap. */
   readonly #network: string = `127.${100 + (process.pid % 100)}.${Math.floor(process.pid / 100) % 250}`;
   readonly #names: Map<string, string> = new Map();
-  readonly #configMap: Manifest;
+  /** Pods that start later get the ConfigMap that is set here. */
+  configMap: Manifest;
   readonly #secrets: Readonly<Record<string, Files>>;
 
   constructor(configMap: Manifest, secrets: Readonly<Record<string, Files>>) {
-    this.#configMap = configMap;
+    this.configMap = configMap;
     this.#secrets = secrets;
   }
 
@@ -56,14 +58,11 @@ export class Kubelet {
   }
 
   start({ containers: [container], volumes }: PodSpec, pod: PodOptions): SherdProcess {
-    const paths = new Map(
-      container.volumeMounts.map(({ name, mountPath }) => [mountPath, this.volumeOf(pod.name, name)]),
-    );
-    const mounted = (text: string): string => text.replaceAll(/(?:\/[\w-]+)+/g, (path) => mountedPath(path, paths));
-    for (const directory of paths.values()) mkdirSync(directory, { recursive: true });
+    const mounted = (text: string): string => this.#mounted(container, pod, text);
+    for (const { name } of container.volumeMounts) mkdirSync(this.volumeOf(pod.name, name), { recursive: true });
     for (const { name, configMap, secret } of volumes) {
-      const isConfig = configMap?.name === this.#configMap.metadata.name;
-      const files = isConfig ? this.#configMap.data : secret && this.#secrets[secret.secretName];
+      const isConfig = configMap?.name === this.configMap.metadata.name;
+      const files = isConfig ? this.configMap.data : secret && this.#secrets[secret.secretName];
       for (const [file, text] of Object.entries(files ?? {})) {
         if (secret?.items?.some(({ key }) => key === file) === false) continue;
         writeFileSync(join(this.volumeOf(pod.name, name), file), isConfig ? mounted(text) : text);
@@ -79,8 +78,18 @@ export class Kubelet {
     return child;
   }
 
+  /** Rewrites the container's paths in a text to the directories of the pod's volumes. */
+  #mounted({ volumeMounts }: Container, pod: PodOptions, text: string): string {
+    const paths = new Map(volumeMounts.map(({ name, mountPath }) => [mountPath, this.volumeOf(pod.name, name)]));
+    return text.replaceAll(/(?:\/[\w-]+)+/g, (path) => mountedPath(path, paths));
+  }
+
   #variablesOf({ env = [] }: Container, { name, address, zone }: PodOptions): Record<string, string> {
-    const fields: Files = { "metadata.name": name, "metadata.labels['topology.kubernetes.io/zone']": zone ?? "" };
+    const fields: Files = {
+      "metadata.name": name,
+      "status.podIP": this.addressOf(address),
+      "metadata.labels['topology.kubernetes.io/zone']": zone ?? "",
+    };
     const given = env.map(({ name: variable, valueFrom: { fieldRef, secretKeyRef } }): [string, string] => {
       const value = fieldRef
         ? fields[fieldRef.fieldPath]
@@ -96,16 +105,19 @@ export class Kubelet {
     };
   }
 
-  /** Runs a probe as the kubelet does: at the pod's address, without credentials, and without verifying the certificate. */
-  probe(
+  /** Runs a probe as the kubelet does: in the pod, or at its address without credentials and without verifying the server. */
+  async probe(
     container: Container,
     which: `${"startup" | "liveness" | "readiness"}Probe`,
-    address: number,
+    pod: PodOptions,
   ): Promise<boolean> {
+    const [program, ...args] = container[which]?.exec?.command.map((word) => this.#mounted(container, pod, word)) ?? [];
+    if (program === "node")
+      return (await run(process.execPath, args, { env: this.#variablesOf(container, pod) })).code === 0;
     const { path, port: portName, scheme } = container[which]?.httpGet ?? {};
     const port = container.ports?.find(({ name }) => name === portName)?.containerPort;
     if (port === undefined) throw new Error(`the ${which} has no port`);
-    const options = { host: this.addressOf(address), port, path, rejectUnauthorized: false, agent: false };
+    const options = { host: this.addressOf(pod.address), port, path, rejectUnauthorized: false, agent: false };
     return new Promise((resolve) => {
       (scheme === "HTTPS" ? httpsGet : httpGet)(options, (response) =>
         resolve(response.resume().statusCode === 200),

@@ -73,10 +73,33 @@ valueFrom:
     key: {{ .Values.auth.passwordKey | quote }}
 {{- end -}}
 
+{{/* The action of a probe. The arguments are the chart's context and a path. */}}
+{{- define "sherd.probe" -}}
+{{- if (first .).Values.tls.requireClientCertificate -}}
+exec: { command: [node, /etc/sherd/probe.cjs, {{ last . }}] }
+{{- else -}}
+httpGet: { path: {{ last . }}, port: http, scheme: {{ if include "sherd.clientTls" (first .) }}HTTPS{{ else }}HTTP{{ end }} }
+{{- end -}}
+{{- end -}}
+
+{{- define "sherd.clientSecret" -}}
+{{- required "Set tls.clientSecret, because backups and Prometheus need a client certificate." .Values.tls.clientSecret | quote -}}
+{{- end -}}
+
 {{/* Rejects values with which the nodes would not start. */}}
 {{- define "sherd.check" -}}
 {{- if not (or .Values.insecure (and .Values.auth.existingSecret .Values.tls.existingSecret)) -}}
 {{- fail "Set auth.existingSecret and tls.existingSecret. On a trusted network you may set insecure=true instead." -}}
+{{- end -}}
+{{- if not (and (kindIs "string" .Values.bootstrap.id) (regexMatch "^[0-9a-f]{40}$" (toString .Values.bootstrap.id))) -}}
+{{- fail "Set bootstrap.id to a string of 40 hex digits. For a new cluster, run `openssl rand -hex 20`. For existing volumes, use the id that they were created with." -}}
+{{- end -}}
+{{- if and .Values.tls.requireClientCertificate (not (include "sherd.clientTls" .)) -}}
+{{- fail "tls.requireClientCertificate needs tls.existingSecret and tls.clients." -}}
+{{- end -}}
+{{- $clientAuth := .Values.settings.tlsClientAuth | default (ternary "require" "no" (hasKey .Values.settings "tlsCa")) -}}
+{{- if and (eq $clientAuth "require") (not .Values.tls.requireClientCertificate) -}}
+{{- fail "The settings require client certificates, which the probes would lack. Set tls.requireClientCertificate instead." -}}
 {{- end -}}
 {{- if lt (int .Values.replicaCount) (int .Values.bootstrap.nodes) -}}
 {{- fail "replicaCount must be at least bootstrap.nodes. For a new cluster of one node, set bootstrap.nodes and bootstrap.replicas to 1." -}}

@@ -31,6 +31,10 @@ spec:
                 {{- if $tls }}
                 - --ca=/etc/sherd-tls/ca.crt
                 {{- end }}
+                {{- if .Values.tls.requireClientCertificate }}
+                - --cert=/etc/sherd-client/tls.crt
+                - --key=/etc/sherd-client/tls.key
+                {{- end }}
               {{- if .Values.auth.existingSecret }}
               env:
                 - name: SHERD_PASSWORD
@@ -43,7 +47,16 @@ spec:
                 {{- if $tls }}
                 - { name: tls, mountPath: /etc/sherd-tls, readOnly: true }
                 {{- end }}
+                {{- if .Values.tls.requireClientCertificate }}
+                - { name: client, mountPath: /etc/sherd-client, readOnly: true }
+                {{- end }}
           volumes:
+            {{- if .Values.tls.requireClientCertificate }}
+            - name: client
+              secret:
+                secretName: {{ include "sherd.clientSecret" . }}
+                defaultMode: 288 # 0440 in octal
+            {{- end }}
             - name: backups
               persistentVolumeClaim:
                 claimName: {{ required "Set backup.existingClaim to a PersistentVolumeClaim for the backups." .Values.backup.existingClaim | quote }}

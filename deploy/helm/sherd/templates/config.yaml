@@ -2,8 +2,8 @@
 {{- $name := include "sherd.fullname" . -}}
 {{- $domain := include "sherd.domain" . -}}
 
-{{- /* The id is derived, not random, so that every rendering gives the same one. */ -}}
-{{- $cluster := dict "cluster" (sha1sum $domain) "shards" (int .Values.bootstrap.shards) "replicas" (int .Values.bootstrap.replicas) -}}
+{{- /* The chart cannot generate the id, because every rendering must give the same one, also without access to Kubernetes. */ -}}
+{{- $cluster := dict "cluster" .Values.bootstrap.id "shards" (int .Values.bootstrap.shards) "replicas" (int .Values.bootstrap.replicas) -}}
 {{- $nodes := list -}}
 {{- range until (int .Values.bootstrap.nodes) -}}
 {{- $nodes = append $nodes (dict "name" (printf "%s-%d" $name .) "host" (printf "%s-%d.%s" $name . $domain)) -}}
@@ -18,6 +18,9 @@
 {{- if include "sherd.clientTls" . -}}
 {{- $_ := merge $settings (dict "tlsCert" "/etc/sherd-tls/tls.crt" "tlsKey" "/etc/sherd-tls/tls.key") -}}
 {{- end -}}
+{{- if .Values.tls.requireClientCertificate -}}
+{{- $_ := set $settings "tlsCa" "/etc/sherd-tls/ca.crt" -}}
+{{- end -}}
 apiVersion: v1
 kind: ConfigMap
 metadata:
@@ -26,3 +29,6 @@ metadata:
 data:
   cluster.json: | {{- toPrettyJson $cluster | nindent 4 }}
   sherd.yaml: | {{- mergeOverwrite $settings .Values.settings | toYaml | nindent 4 }}
+  {{- if .Values.tls.requireClientCertificate }}
+  probe.cjs: | {{- .Files.Get "files/probe.cjs" | nindent 4 }}
+  {{- end }}

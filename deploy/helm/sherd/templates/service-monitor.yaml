@@ -22,6 +22,11 @@ spec:
         serverName: {{ include "sherd.service" . }}
         ca:
           secret: { name: {{ .Values.tls.existingSecret | quote }}, key: ca.crt }
+        {{- if .Values.tls.requireClientCertificate }}
+        cert:
+          secret: { name: {{ include "sherd.clientSecret" . }}, key: tls.crt }
+        keySecret: { name: {{ include "sherd.clientSecret" . }}, key: tls.key }
+        {{- end }}
       {{- end }}
       {{- if .Values.auth.existingSecret }}
       {{- $secret := required "Set serviceMonitor.credentialsSecret, because the metrics need a password." .Values.serviceMonitor.credentialsSecret | quote }}

@@ -1,6 +1,5 @@
 {{- $name := include "sherd.fullname" . -}}
 {{- $domain := include "sherd.domain" . -}}
-{{- $scheme := ternary "HTTPS" "HTTP" (not (empty (include "sherd.clientTls" .))) -}}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -18,7 +17,7 @@ spec:
     metadata:
       labels: {{- include "sherd.nodeLabels" . | nindent 8 }}
       annotations:
-        checksum/settings: {{ toJson (list .Values.settings .Values.insecure .Values.tls) | sha256sum }}
+        checksum/settings: {{ toJson (list .Values.settings .Values.insecure (omit .Values.tls "clientSecret")) | sha256sum }}
         {{- with .Values.podAnnotations }}
         {{- toYaml . | nindent 8 }}
         {{- end }}
@@ -59,6 +58,12 @@ spec:
               valueFrom:
                 fieldRef:
                   fieldPath: metadata.name
+            {{- if .Values.tls.requireClientCertificate }}
+            - name: POD_IP
+              valueFrom:
+                fieldRef:
+                  fieldPath: status.podIP
+            {{- end }}
             # Kubernetes 1.35 and newer copy this label from the host. Without it the node has no zone.
             - name: SHERD_ZONE
               valueFrom:
@@ -78,17 +83,18 @@ spec:
             - { name: peer, containerPort: 7100 }
             - { name: http, containerPort: 7080 }
           startupProbe:
-            httpGet: { path: /healthz, port: http, scheme: {{ $scheme }} }
+            {{- include "sherd.probe" (list . "/healthz") | nindent 12 }}
             periodSeconds: 2
+            timeoutSeconds: 5
             failureThreshold: 300
           # Liveness does not depend on a quorum, and allows for a long command, which blocks the node.
           livenessProbe:
-            httpGet: { path: /healthz, port: http, scheme: {{ $scheme }} }
+            {{- include "sherd.probe" (list . "/healthz") | nindent 12 }}
             periodSeconds: 10
             timeoutSeconds: 10
             failureThreshold: 12
           readinessProbe:
-            httpGet: { path: /readyz, port: http, scheme: {{ $scheme }} }
+            {{- include "sherd.probe" (list . "/readyz") | nindent 12 }}
             periodSeconds: 3
             timeoutSeconds: 5
             failureThreshold: 3
