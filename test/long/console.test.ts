@@ -1,4 +1,5 @@
 /** Drives the console in Chromium. SHERD_TEST_MEMBERS sets the size of the large values. */
+import { createHash } from "node:crypto";
 import { once } from "node:events";
 import { readFileSync } from "node:fs";
 import { createServer } from "node:http";
@@ -17,6 +18,8 @@ import { ADMIN, dial, startWithUsers } from "../harness/users.ts";
 
 const MEMBERS = Number(process.env["SHERD_TEST_MEMBERS"] ?? 20_000);
 const MARKUP = '<img src=x onerror="alert(1)"><script>alert(2)</script>';
+/** A value that cannot be compressed. */
+const noise = (seed: number): Buffer => createHash("shake256", { outputLength: 100_000 }).update(`${seed}`).digest();
 
 let browser: Browser;
 beforeAll(async () => {
@@ -146,37 +149,46 @@ describe("on one cluster", () => {
     expect(await call("DBSIZE")).toBe(5);
   });
 
-  test("large values are shown in pages", async () => {
-    for (let from = 0; from < MEMBERS; from += 10_000) {
-      const numbers = Array.from({ length: Math.min(10_000, MEMBERS - from) }, (_, at) => from + at);
-      await call("ZADD", "scores", ...numbers.flatMap((at) => [`${at}`, `player:${at}`]));
-      await call(
-        "HSET",
-        "profiles",
-        ...numbers.flatMap((at) => [`player:${at}`, `{"level":${at % 60},"guild":"north"}`]),
-      );
-    }
-    await call("SETRANGE", "bitmap", "5000000", "end");
-    const page = await open(cluster, "data?key=scores");
-    const value = card(page, "Value");
-    await expectText(value, `${MEMBERS.toLocaleString("en")} members`);
-    await value.getByRole("button", { name: "Next" }).click();
-    await expectText(value.locator("tbody tr").first(), /^100\s+player:100\s/);
-    await enter(page, "Start at rank", "-1");
-    await expectText(value.locator("tbody"), new RegExp(`^${MEMBERS - 1}\\s+player:${MEMBERS - 1}\\s`));
-    await page.goto(page.url().replace("scores", "profiles"));
-    await expectText(value, "fields");
-    await expect.poll(() => value.locator("tbody tr").count()).toBe(100);
-    await checkLayout(page, "data");
-    await page.goto(page.url().replace("profiles", "bitmap"));
-    await enter(page, "Start at byte", "5000000");
-    await expectText(value.locator("pre"), /^end$/);
+  test("an edit keeps the bytes and the TTL that the user has not changed", async () => {
+    const every = Buffer.from(Array.from({ length: 256 }, (_, byte) => byte));
+    const key = Buffer.concat([Buffer.from("every:"), every]);
+    await call("HSETEX", key, "EX", "500", "FIELDS", "1", every, every);
+    await call("SET", "path", "C:\\new\\table\n");
+    const page = await open(cluster, "data");
+    await enter(page, "Key prefix", "every:");
+    await page.getByRole("link", { name: /^every:/ }).click();
+    await page.getByRole("button", { name: /^Edit / }).click();
+    await call("HEXPIRE", key, "9000", "FIELDS", "1", every);
+    const text = page.getByRole("dialog").getByLabel("Value", { exact: true });
+    const escapes = page.getByRole("checkbox");
+    await escapes.click();
+    await expectText(page.getByRole("dialog"), "only with escapes");
+    expect(await escapes.isChecked()).toBe(true);
+    await confirm(page, "Save", { Value: `${await text.inputValue()}!` });
+    expect(await call("HGETALL", key)).toEqual([every.toString("latin1"), `${every.toString("latin1")}!`]);
+    expect(await call("HTTL", key, "FIELDS", "1", every)).toEqual([expect.closeTo(9_000, -3)]);
+
+    await page.goto(page.url().replace(/key=.*/, "key=path"));
     await press(page, "Edit");
-    await confirm(page, "Save", { Value: "END!" });
-    expect([await call("GETRANGE", "bitmap", "-5", "-1"), await call("STRLEN", "bitmap")]).toEqual([
-      "\0END!",
-      5_000_004,
-    ]);
+    await text.fill(`${await text.inputValue()}one`);
+    await escapes.check();
+    await text.fill(`${await text.inputValue()}\\x32`);
+    await escapes.uncheck();
+    await confirm(page, "Save");
+    expect(await call("GET", "path")).toBe("C:\\new\\table\none2");
+  });
+
+  test("large elements are shown in smaller pages, and each can be read whole", async () => {
+    const filler = "x".repeat(700_000);
+    for (let at = 1; at <= 100; at += 1) await call("XADD", "uploads", `${at}-0`, "body", filler, "name", `file ${at}`);
+    onTestFinished(async () => void (await call("DEL", "uploads")));
+    const page = await open(cluster, "data?key=uploads");
+    await expect.poll(() => card(page, "Value").locator("tbody tr").count()).toBe(10);
+    await press(page, "Show 3-0");
+    const dialog = page.getByRole("dialog");
+    for (let pages = 0; pages < 10; pages += 1) await dialog.getByRole("button", { name: "Next" }).press("Enter");
+    await expectText(dialog, /name=file 3\s+Bytes 655,360 to/);
+    await checkLayout(page, "element");
   });
 
   test("the command line completes, keeps its connection's state, and survives a reply that is too large", async () => {
@@ -227,6 +239,8 @@ describe("on one cluster", () => {
     const first = Math.floor(Number(await call("CLUSTER", "KEYSLOT", "visits")) / 128) * 128;
     await expectText(card(page, "Load by slot"), `Busiest now: slots ${first}–${first + 127}`);
     await checkLayout(page, "activity");
+    await page.getByRole("img", { name: /Heat map/ }).press("ArrowDown");
+    await expectText(card(page, "Load by slot"), new RegExp(`At [\\d:]+: slots ${first + 128}–`));
     await go(page, "Overview");
     await expectText(card(page, "Requests"), /All\s+[1-9]/);
     await expectText(card(page, "Latency"), /Median\s+[\d.]+ ms/);
@@ -251,8 +265,10 @@ describe("on one cluster", () => {
   });
 
   test("resharding shows its plan, asks first, and is visible as it happens", async () => {
+    // At the lowest rate, this data keeps the move going until the test stops it.
+    for (let at = 0; at < 400; at += 1) await call("SET", `photo:${at}`, noise(at));
     const page = await open(cluster, "cluster");
-    await expectText(card(page, "Shards"), "KiB");
+    await expectText(card(page, "Shards"), "MiB");
     await checkLayout(page, "cluster");
     await press(page, "Reshard");
     await page.getByLabel("Number of shards", { exact: true }).fill("6");
@@ -262,10 +278,28 @@ describe("on one cluster", () => {
     await confirm(page, "Move slots", { "Rate limit in MiB/s": "0.1" });
     await expectText(card(page, "Slots"), "slots have moved");
     await checkLayout(page, "resharding");
+    await press(page, "Stop moving");
+    await confirm(page, "Stop moving");
+    await expect.poll(async () => (await cluster.status()).reshard).toBeUndefined();
+    await expectText(card(page, "Slots"), "Rebalance");
     await call("CLUSTER", "RESHARD", "6", "RATE", "100000000");
     await go(page, "Overview");
     await expectText(page.locator(".tiles"), /6 of 6/);
     await expect.poll(() => card(page, "Health").innerText(), { timeout: 60_000 }).not.toContain("being moved");
+  });
+
+  test("a rebalance evens out uneven shards", async () => {
+    const slotCounts = async (): Promise<number[]> =>
+      (await cluster.status()).groups.map(({ slots }) => slots.reduce((sum, { from, to }) => sum + to - from + 1, 0));
+    for (let at = 0; at < 100; at += 1) await call("SET", `{large}:${at}`, noise(at));
+    const before = await slotCounts();
+    const page = await open(cluster, "cluster");
+    await press(page, "Rebalance");
+    await expectText(page.getByRole("dialog"), /slots with about .* will move/);
+    expect(await slotCounts()).toEqual(before);
+    await confirm(page, "Move slots");
+    await expect.poll(slotCounts, { timeout: 60_000 }).not.toEqual(before);
+    await expect.poll(async () => (await cluster.status()).reshard, { timeout: 120_000 }).toBeUndefined();
   });
 
   test("a killed node, a lost quorum and the loss of the console's own node are reported, and so is the recovery", async () => {
@@ -283,6 +317,9 @@ describe("on one cluster", () => {
     await checkLayout(page, "node-down");
     await cluster.kill("node-2");
     await expectText(page.getByRole("alert"), /There is no quorum for shards .* Start node-2 and node-3/);
+    const data = await open(cluster, "data?key=user:249");
+    await expectText(card(data, "Value"), "CLUSTERDOWN");
+    await checkLayout(data, "no-quorum-data");
     await go(page, "Overview");
     await checkLayout(page, "no-quorum");
     await cluster.kill("node-1");
@@ -290,13 +327,82 @@ describe("on one cluster", () => {
     await checkLayout(page, "no-node");
     await cluster.startAll();
     await expectText(card(page, "Health"), "The cluster is healthy");
+    await expectText(card(data, "Value"), '{"id":249}');
     await go(page, "Data");
     await enter(page, "Key prefix", "user:249");
     await expectText(card(page, "Keys").getByRole("status"), "1 key");
   });
 });
 
-test("users sign in, get what their rules allow, and an administrator drains a node", async () => {
+/** Creates a value of each type with MEMBERS elements. */
+async function createLargeValues(call: (...command: string[]) => Promise<unknown>): Promise<void> {
+  const appendEntries = "for at = ARGV[1], ARGV[2] do redis.call('XADD', KEYS[1], '1-' .. at, 'player', at) end";
+  for (let from = 0; from < MEMBERS; from += 10_000) {
+    const numbers = Array.from({ length: Math.min(10_000, MEMBERS - from) }, (_, at) => from + at);
+    const players = numbers.map((at) => `player:${at}`);
+    const replies = [
+      await call("ZADD", "scores", ...players.flatMap((name, at) => [`${from + at}`, name])),
+      await call("HSET", "profiles", ...players.flatMap((name, at) => [name, `{"level":${at % 60}}`])),
+      await call("SADD", "online", ...players),
+      await call("RPUSH", "queue", ...players),
+      await call("EVAL", appendEntries, "1", "logins", `${from}`, `${from + numbers.length - 1}`),
+    ];
+    expect(replies).toEqual([numbers.length, numbers.length, numbers.length, from + numbers.length, null]);
+  }
+}
+
+test("large values are shown in pages", { timeout: 300_000 + MEMBERS }, async () => {
+  const cluster = await TestCluster.start({ nodes: 1, shards: 1 });
+  const client = await dial(cluster, "node-1");
+  const call = async (...command: string[]) => decoded(await client.call(command));
+  await createLargeValues(call);
+  await call("SETRANGE", "bitmap", "5000000", "end");
+  const page = await open(cluster, "data");
+  const value = card(page, "Value");
+  const [rows, next] = [value.locator("tbody tr"), value.getByRole("button", { name: "Next" })];
+  const [last, middle] = [MEMBERS - 1, Math.floor(MEMBERS / 2)];
+  /** Opens the key, goes to its second page and back with the keyboard, and then searches. */
+  const browse = async (key: string, label: string, text: string, expected: string): Promise<void> => {
+    await page.goto(page.url().replace(/#.*/, `#/data?key=${key}`));
+    await expectText(value, new RegExp(`${key}[^]*\\s${MEMBERS.toLocaleString("en")} [^]*Page 1`));
+    const first = await rows.allInnerTexts();
+    await next.press("Enter");
+    await expectText(value.getByRole("status"), "Page 2");
+    expect(new Set([...first, ...(await rows.allInnerTexts())]).size).toBe(200);
+    for (const pressed of ["Shift+Tab", "Enter"]) await page.keyboard.press(pressed);
+    await expectText(value.getByRole("status"), "Page 1");
+    expect(await rows.allInnerTexts()).toEqual(first);
+    expect(await page.evaluate("document.activeElement.textContent")).toBe("Previous");
+    await enter(page, label, text);
+    await expectText(rows.first(), new RegExp(`^${expected}\\s`));
+  };
+  await browse("scores", "Start at rank", "-1", `${last}\\s+player:${last}`);
+  await enter(page, "Start at member", `player:${middle}`);
+  await expectText(rows.first(), new RegExp(`^${middle}\\s`));
+  await checkLayout(page, "sorted-set");
+  await browse("logins", "Start at ID", `1-${last}`, `1-${last}\\s+player=${last}`);
+  await browse("online", "Member prefix", `player:${last}`, `player:${last}`);
+  await browse("queue", "Start at index", `${middle}`, `${middle}\\s+player:${middle}`);
+  await value.getByRole("button", { name: `Edit ${middle}`, exact: true }).focus();
+  for (const pressed of ["ArrowDown", "ArrowRight", "Enter"]) await page.keyboard.press(pressed);
+  await confirm(page, "Delete");
+  expect(await call("LRANGE", "queue", `${middle}`, `${middle + 1}`)).toEqual([
+    `player:${middle}`,
+    `player:${middle + 2}`,
+  ]);
+  await browse("profiles", "Field prefix", `player:${last}`, `player:${last}`);
+  await enter(page, "Field prefix", "");
+  await expect.poll(() => rows.count()).toBe(100);
+  await checkLayout(page, "data");
+  await page.goto(page.url().replace("profiles", "bitmap"));
+  await enter(page, "Start at byte", "5000000");
+  await expectText(value.locator("pre"), /^end$/);
+  await press(page, "Edit");
+  await confirm(page, "Save", { Value: "END!" });
+  expect([await call("GETRANGE", "bitmap", "-5", "-1"), await call("STRLEN", "bitmap")]).toEqual(["\0END!", 5_000_004]);
+});
+
+test("users sign in, get what their rules allow, and an administrator drains, fills and removes a node", async () => {
   const cluster = await startWithUsers(4);
   const admin = await dial(cluster, "node-1", ADMIN);
   await admin.call(["ACL", "SETUSER", "reader", "on", ">pä:ss", "~public:*", "+@read", "+info"]);
@@ -327,7 +433,16 @@ test("users sign in, get what their rules allow, and an administrator drains a n
   await expectText(page.getByRole("dialog"), /node-4 hands over \d replicas/);
   await checkLayout(page, "drain");
   await confirm(page, "Drain");
-  await expect.poll(() => card(page, "Nodes").innerText(), { timeout: 120_000 }).toMatch(/node-4\s+ready\s+drained/);
+  const nodes = () => expect.poll(() => card(page, "Nodes").innerText(), { timeout: 120_000 });
+  await nodes().toMatch(/node-4\s+ready\s+drained/);
+  await press(page, "Fill node-4");
+  await confirm(page, "Fill");
+  // The two numbers count the groups that the node leads and its replicas.
+  await nodes().toMatch(/node-4\s+ready\s+[\d.:]+\s+\d\s+[1-9]/);
+  await press(page, "Remove node-4");
+  await expectText(page.getByRole("dialog"), "leaves the cluster for good");
+  await confirm(page, "Remove");
+  await nodes().not.toContain("node-4");
 });
 
 test("the console works over TLS, where a client certificate counts like a password", async () => {
@@ -352,6 +467,10 @@ test("a hundred shards are visible at once, and a lost node is declared replaced
   const page = await open(cluster, "cluster");
   await expect.poll(() => page.locator(".grid i.leader").count()).toBe(102);
   await checkLayout(page, "100-shards");
+  await go(page, "Overview");
+  await expectText(page.locator(".tiles"), "100 of 100");
+  await checkLayout(page, "100-shards-overview");
+  await go(page, "Cluster");
   await cluster.kill("node-2");
   await expect.poll(() => page.locator(".grid i.down").count()).toBe(102);
   await expect.poll(() => page.locator(".grid i.leader").count()).toBe(102);

@@ -11,11 +11,33 @@ const CHARACTER =
 const INVISIBLE = /[\p{C}\p{Z}]/u;
 const SHORT: Readonly<Record<string, string>> = { "\\": "\\\\", "\n": "\\n", "\r": "\\r", "\t": "\\t" };
 const OF_SHORT: Readonly<Record<string, string>> = { n: "\n", r: "\r", t: "\t", "\\": "\\", '"': '"' };
+/** A call with many more arguments than this would overflow the stack. */
+const ARGUMENTS_MAX = 8_192;
+/** A list shows this much of each name or value. */
+export const PREVIEW_BYTES = 256;
 
 export const utf8Bytes = (text: string): Uint8Array => encoder.encode(text);
 export const utf8 = (bytes: Uint8Array): string => decoder.decode(bytes);
 export const latin1Bytes = (text: string): Uint8Array => Uint8Array.from(text, (one) => one.charCodeAt(0));
-export const latin1 = (bytes: Uint8Array): string => Array.from(bytes, (byte) => String.fromCharCode(byte)).join("");
+
+/** TextDecoder cannot do this: its "latin1" is Windows-1252. */
+export function latin1(bytes: Uint8Array): string {
+  let text = "";
+  for (let at = 0; at < bytes.length; at += ARGUMENTS_MAX) {
+    text += String.fromCharCode(...bytes.subarray(at, at + ARGUMENTS_MAX));
+  }
+  return text;
+}
+
+export function joined(parts: readonly Uint8Array[]): Uint8Array {
+  const whole = new Uint8Array(parts.reduce((length, part) => length + part.length, 0));
+  let at = 0;
+  for (const part of parts) {
+    whole.set(part, at);
+    at += part.length;
+  }
+  return whole;
+}
 
 export const bytesEqual = (left: Uint8Array, right: Uint8Array): boolean =>
   left.length === right.length && left.every((byte, at) => byte === right[at]);
@@ -48,9 +70,16 @@ export function plainText(bytes: Uint8Array): string | undefined {
   return escapeAllBut("\\\n\t", bytes) === text ? text : undefined;
 }
 
+/** Returns at most `bytesMax` bytes from the start, and does not split a UTF-8 character. */
+export function leading(bytes: Uint8Array, bytesMax: number): Uint8Array {
+  const continues = (at: number): boolean => ((bytes[at] ?? 0) & 0xc0) === 0x80;
+  const end = [0, 1, 2, 3].map((back) => bytesMax - back).find((at) => !continues(at));
+  return bytes.subarray(0, end ?? bytesMax);
+}
+
 /** Like `escaped`, for at most `bytesMax` bytes. */
-export const preview = (bytes: Uint8Array, bytesMax = 256): string =>
-  bytes.length <= bytesMax ? escaped(bytes) : `${escaped(bytes.subarray(0, bytesMax))}…`;
+export const preview = (bytes: Uint8Array, bytesMax: number = PREVIEW_BYTES): string =>
+  bytes.length <= bytesMax ? escaped(bytes) : `${escaped(leading(bytes, bytesMax))}…`;
 
 /** Returns the glob pattern that matches everything with this prefix. */
 export const prefixPattern = (prefix: Uint8Array): Uint8Array =>

@@ -1,6 +1,6 @@
 /** For each type of collection: how its elements are read in pages, and the forms and commands that change them. */
 import type { RespValue } from "@sherd/client/protocol";
-import { bytesEqual, latin1, prefixPattern, utf8Bytes } from "./bytes.ts";
+import { bytesEqual, joined, latin1, preview, utf8Bytes } from "./bytes.ts";
 import {
   bytesIn,
   type Caller,
@@ -9,6 +9,7 @@ import {
   PAGE_ROWS,
   pairsIn,
   type ReadPage,
+  readFitting,
   scanPages,
 } from "./commands.ts";
 import { duration } from "./format.ts";
@@ -25,48 +26,43 @@ export interface Collection {
   readonly element: readonly [one: string, many: string];
   readonly length: string;
   readonly columns: readonly string[];
-  /** The label of the input that searches the collection, or says where to start. */
-  readonly search: string;
-  pages(key: Uint8Array, search: Uint8Array): ReadPage<Element>;
+  /** The ways to search the collection or to say where to start, by the labels of their inputs. */
+  readonly searches: Readonly<Record<string, (key: Uint8Array, text: Uint8Array) => ReadPage<Element>>>;
   add(key: Uint8Array): Form;
 }
 
 const EMPTY = new Uint8Array(0);
-const matching = (prefix: Uint8Array): Command => (prefix.length === 0 ? [] : ["MATCH", prefixPattern(prefix)]);
 const absent = (read: Command, what: string): NonNullable<Change["guard"]> => ({
   read,
   reply: 0,
   otherwise: `This ${what} exists already.`,
 });
 
-/** HSET removes a field's TTL, so it is set again. */
-function setField(key: Uint8Array, field: Uint8Array, value: Uint8Array, ttl: Uint8Array): Command[] {
-  const expire = ttl.length === 0 ? [] : [["HEXPIRE", key, seconds(ttl), "FIELDS", "1", field]];
-  return [["HSET", key, field, value], ...expire];
-}
+const setField = (key: Uint8Array, field: Uint8Array, value: Uint8Array, ttl: Uint8Array): Command =>
+  ttl.length === 0 ? ["HSET", key, field, value] : ["HSETEX", key, "EX", seconds(ttl), "FIELDS", "1", field, value];
 
-async function hashElements(key: Uint8Array, pairs: [Uint8Array, Uint8Array][], caller: Caller): Promise<Element[]> {
-  if (pairs.length === 0) return [];
-  const ttls = (await caller.call([
-    "HTTL",
-    key,
-    "FIELDS",
-    `${pairs.length}`,
-    ...pairs.map(([one]) => one),
-  ])) as number[];
-  return pairs.map(([field, value], at) => {
-    const ttl = ttls[at] as number;
-    return {
-      cells: [field, value, ttl < 0 ? "" : duration(ttl * 1_000)],
-      edit: {
-        fields: fieldsOf({ Value: value, "TTL in seconds": ttl < 0 ? "" : `${Math.max(1, ttl)}` }),
-        change: ([next = EMPTY, nextTtl = EMPTY]) => ({
-          guard: { read: ["HGET", key, field], reply: value },
-          writes: setField(key, field, next, nextTtl),
-        }),
-      },
-      remove: { writes: [["HDEL", key, field]] },
+async function hashElements(key: Uint8Array, fields: Uint8Array[], caller: Caller): Promise<Element[]> {
+  const values = (await caller.call(["HMGET", key, ...fields])) as (Uint8Array | null)[];
+  const ttls = (await caller.call(["HTTL", key, "FIELDS", `${fields.length}`, ...fields])) as number[];
+  return fields.flatMap((field, at): Element[] => {
+    const [value = null, ttl] = [values[at], ttls[at] as number];
+    if (value === null) return [];
+    const shownTtl = ttl < 0 ? "" : `${Math.max(1, ttl)}`;
+    const change = ([next = EMPTY, nextTtl = EMPTY]: readonly Uint8Array[]): Change => {
+      // The TTL in the form is as old as the page, so it is written only if the user has changed it.
+      const keepsTtl = latin1(nextTtl) === shownTtl;
+      const write = keepsTtl
+        ? ["HSETEX", key, "KEEPTTL", "FIELDS", "1", field, next]
+        : setField(key, field, next, nextTtl);
+      return { guard: { read: ["HGET", key, field], reply: value }, writes: [write] };
     };
+    return [
+      {
+        cells: [field, value, ttl < 0 ? "" : duration(ttl * 1_000)],
+        edit: { fields: fieldsOf({ Value: value, "TTL in seconds": shownTtl }), change },
+        remove: { writes: [["HDEL", key, field]] },
+      },
+    ];
   });
 }
 
@@ -74,19 +70,21 @@ const hash: Collection = {
   element: ["field", "fields"],
   length: "HLEN",
   columns: ["Field", "Value", "TTL"],
-  search: "Field prefix",
-  pages: (key, prefix) =>
-    scanPages({
-      command: ["HSCAN", key],
-      filter: matching(prefix),
-      itemsIn: pairsIn,
-      rowsOf: (pairs, caller) => hashElements(key, pairs, caller),
-    }),
+  searches: {
+    "Field prefix": (key, prefix) =>
+      scanPages({
+        command: ["HSCAN", key],
+        options: ["NOVALUES"],
+        prefix,
+        rowsOf: (fields, caller) => hashElements(key, fields, caller),
+        has: async (field, caller) => (await caller.call(["HEXISTS", key, field])) === 1,
+      }),
+  },
   add: (key) => ({
     fields: fieldsOf({ Field: EMPTY, Value: EMPTY, "TTL in seconds": "" }),
     change: ([field = EMPTY, value = EMPTY, ttl = EMPTY]) => ({
       guard: absent(["HEXISTS", key, field], "field"),
-      writes: setField(key, field, value, ttl),
+      writes: [setField(key, field, value, ttl)],
     }),
   }),
 };
@@ -108,14 +106,18 @@ const set: Collection = {
   element: ["member", "members"],
   length: "SCARD",
   columns: ["Member"],
-  search: "Member prefix",
-  pages: (key, prefix) =>
-    scanPages({
-      command: ["SSCAN", key],
-      filter: matching(prefix),
-      itemsIn: bytesIn,
-      rowsOf: (members) => members.map((member) => setElement(key, member)),
-    }),
+  searches: {
+    "Member prefix": (key, prefix) =>
+      scanPages({
+        command: ["SSCAN", key],
+        prefix,
+        async rowsOf(members, caller) {
+          const present = (await caller.call(["SMISMEMBER", key, ...members])) as number[];
+          return members.filter((_, at) => present[at] === 1).map((member) => setElement(key, member));
+        },
+        has: async (member, caller) => (await caller.call(["SISMEMBER", key, member])) === 1,
+      }),
+  },
   add: (key) => ({
     fields: fieldsOf({ Member: EMPTY }),
     change: ([member = EMPTY]) => ({ writes: [["SADD", key, member]] }),
@@ -127,15 +129,18 @@ function rangePages(
   length: Command,
   start: string,
   read: (caller: Caller, from: number, to: number, length: number) => Promise<Element[]>,
+  rowsMax = PAGE_ROWS,
 ): ReadPage<Element> {
   return async (caller) => {
     if (!/^-?\d{0,15}$/.test(start)) throw new Error("The position must be a whole number.");
     const all = Number(await caller.call(length));
     const given = Number.parseInt(start, 10) || 0;
     const from = given < 0 ? Math.max(0, all + given) : given;
-    const end = from + PAGE_ROWS;
-    const rows = await read(caller, from, end - 1, all);
-    return { rows, next: end < all ? rangePages(length, `${end}`, read) : undefined };
+    const [rows, pageRows] = await readFitting(caller, rowsMax, (count, limited) =>
+      read(limited, from, from + count - 1, all),
+    );
+    const end = from + pageRows;
+    return { rows, next: end < all ? rangePages(length, `${end}`, read, pageRows) : undefined };
   };
 }
 
@@ -163,38 +168,47 @@ const list: Collection = {
   element: ["element", "elements"],
   length: "LLEN",
   columns: ["Index", "Element"],
-  search: "Start at index",
-  pages: (key, start) =>
-    rangePages(["LLEN", key], latin1(start), async (caller, from, to, length) => {
-      const values = bytesIn(await caller.call(["LRANGE", key, `${from}`, `${to}`]));
-      return values.map((value, at) => listElement(key, from + at, value, length));
-    }),
+  searches: {
+    "Start at index": (key, start) =>
+      rangePages(["LLEN", key], latin1(start), async (caller, from, to, length) => {
+        const values = bytesIn(await caller.call(["LRANGE", key, `${from}`, `${to}`]));
+        return values.map((value, at) => listElement(key, from + at, value, length));
+      }),
+  },
   add: (key) => ({
     fields: [...fieldsOf({ Element: EMPTY }), { label: "Position", value: "tail", choices: ["tail", "head"] }],
     change: ([value = EMPTY, end = EMPTY]) => ({ writes: [[latin1(end) === "head" ? "LPUSH" : "RPUSH", key, value]] }),
   }),
 };
 
+const rankPages = (key: Uint8Array, start: string): ReadPage<Element> =>
+  rangePages(["ZCARD", key], start, async (caller, from, to) => {
+    const pairs = pairsIn(await caller.call(["ZRANGE", key, `${from}`, `${to}`, "WITHSCORES"]));
+    return pairs.map(([member, score], at) => ({
+      cells: [`${from + at}`, member, latin1(score)],
+      edit: {
+        fields: fieldsOf({ Score: latin1(score) }),
+        change: ([next = EMPTY]) => ({
+          guard: { read: ["ZSCORE", key, member], reply: score },
+          writes: [["ZADD", key, next, member]],
+        }),
+      },
+      remove: { writes: [["ZREM", key, member]] },
+    }));
+  });
+
 const zset: Collection = {
   element: ["member", "members"],
   length: "ZCARD",
   columns: ["Rank", "Member", "Score"],
-  search: "Start at rank",
-  pages: (key, start) =>
-    rangePages(["ZCARD", key], latin1(start), async (caller, from, to) => {
-      const pairs = pairsIn(await caller.call(["ZRANGE", key, `${from}`, `${to}`, "WITHSCORES"]));
-      return pairs.map(([member, score], at) => ({
-        cells: [`${from + at}`, member, latin1(score)],
-        edit: {
-          fields: fieldsOf({ Score: latin1(score) }),
-          change: ([next = EMPTY]) => ({
-            guard: { read: ["ZSCORE", key, member], reply: score },
-            writes: [["ZADD", key, next, member]],
-          }),
-        },
-        remove: { writes: [["ZREM", key, member]] },
-      }));
-    }),
+  searches: {
+    "Start at rank": (key, start) => rankPages(key, latin1(start)),
+    "Start at member": (key, member) => async (caller) => {
+      const rank = (await caller.call(["ZRANK", key, member])) as number | null;
+      if (rank === null) throw new Error(`There is no member ${preview(member)}.`);
+      return rankPages(key, `${rank}`)(caller);
+    },
+  },
   add: (key) => ({
     fields: fieldsOf({ Member: EMPTY, Score: "0" }),
     change: ([member = EMPTY, score = EMPTY]) => ({
@@ -204,22 +218,21 @@ const zset: Collection = {
   }),
 };
 
-/** The fields of an entry beyond this number, and the bytes of each beyond this size, are not shown. */
-const ENTRY_FIELDS_MAX = 32;
-const ENTRY_FIELD_BYTES_MAX = 256;
+const EQUALS = utf8Bytes("=");
+const GAP = utf8Bytes("  ");
 
-function streamPages(key: Uint8Array, start: Uint8Array | string): ReadPage<Element> {
+function streamPages(key: Uint8Array, start: Uint8Array | string, rowsMax = PAGE_ROWS): ReadPage<Element> {
   return async (caller) => {
-    const reply = await caller.call(["XRANGE", key, start, "+", "COUNT", `${PAGE_ROWS + 1}`]);
+    // One more entry is read, to learn where the next page starts.
+    const read = (rows: number, limited: Caller) => limited.call(["XRANGE", key, start, "+", "COUNT", `${rows + 1}`]);
+    const [reply, pageRows] = await readFitting(caller, rowsMax, read);
     const entries = reply as [Uint8Array, RespValue][];
-    const rows = entries.slice(0, PAGE_ROWS).map(([id, fields]) => {
-      const shown = pairsIn(fields).slice(0, ENTRY_FIELDS_MAX);
-      const parts = shown.flatMap(([name, value]) => [name, utf8Bytes("="), value, utf8Bytes("  ")]);
-      const line = Uint8Array.from(parts.flatMap((part) => [...part.subarray(0, ENTRY_FIELD_BYTES_MAX)]));
-      return { cells: [latin1(id), line], remove: { writes: [["XDEL", key, id]] } };
+    const rows = entries.slice(0, pageRows).map(([id, fields]) => {
+      const parts = pairsIn(fields).flatMap(([name, value]) => [GAP, name, EQUALS, value]);
+      return { cells: [latin1(id), joined(parts.slice(1))], remove: { writes: [["XDEL", key, id]] } };
     });
-    const following = entries[PAGE_ROWS]?.[0];
-    return { rows, next: following && streamPages(key, following) };
+    const following = entries[pageRows]?.[0];
+    return { rows, next: following && streamPages(key, following, pageRows) };
   };
 }
 
@@ -227,8 +240,7 @@ const stream: Collection = {
   element: ["entry", "entries"],
   length: "XLEN",
   columns: ["ID", "Fields"],
-  search: "Start at ID",
-  pages: (key, start) => streamPages(key, start.length === 0 ? "-" : start),
+  searches: { "Start at ID": (key, start) => streamPages(key, start.length === 0 ? "-" : start) },
   add: (key) => ({
     fields: fieldsOf({ ID: "*", Field: EMPTY, Value: EMPTY }),
     change: (values) => ({ writes: [["XADD", key, ...values]] }),

@@ -3,6 +3,7 @@ import { escaped, preview, unescaped, utf8, utf8Bytes } from "./bytes.ts";
 
 /** A longer reply is cut off, because the browser would take seconds to lay it out. */
 const LINES_MAX = 2_000;
+const CHARACTERS_MAX = 256 * 1024;
 const STRING_BYTES_MAX = 16 * 1024;
 const TEXT_BYTES_MAX = 1024 * 1024;
 
@@ -21,7 +22,7 @@ export function splitLine(line: string): Uint8Array[] {
 /** Returns the line without the passwords in it, for the transcript and the history. */
 export const redacted = (line: string): string =>
   line.replace(
-    /^(\s*(?:auth|hello\s.*?auth|migrate\s.*?auth2?|acl\s+setuser\s+\S+|config\s+set\s.*?pass))\s.*/is,
+    /^(\s*["']?(?:auth|hello\s.*?auth|migrate\s.*?auth2?|acl\s+setuser\s+\S+|config\s+set\s.*?pass)["']?)\s.*/is,
     "$1 …",
   );
 
@@ -83,8 +84,12 @@ export function replyText(reply: RespValue, line = ""): string {
     return lines.map((one) => escaped(utf8Bytes(one))).join("\n");
   }
   const lines: string[] = [];
+  let characters = 0;
   for (const one of linesOf(reply)) {
-    if (lines.length === LINES_MAX) return `${lines.join("\n")}\n(only the first ${LINES_MAX} lines are shown)`;
+    if (lines.length === LINES_MAX || characters >= CHARACTERS_MAX) {
+      return `${lines.join("\n")}\n(only the first ${lines.length} lines are shown)`;
+    }
+    characters += one.length;
     lines.push(one);
   }
   return lines.join("\n");

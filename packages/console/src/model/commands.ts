@@ -1,11 +1,12 @@
 import type { RespValue } from "@sherd/client/protocol";
-import { bytesEqual, latin1 } from "./bytes.ts";
+import { bytesEqual, latin1, prefixPattern } from "./bytes.ts";
 
 export type Command = readonly (string | Uint8Array)[];
 
 /** A connection. `call` rejects if the reply is an error, with that error's text. */
 export interface Caller {
-  call(command: Command): Promise<RespValue>;
+  /** A reply of more than `replyBytesMax` is abandoned with `ReplyTooLarge`, which also fails the calls behind it. */
+  call(command: Command, replyBytesMax?: number): Promise<RespValue>;
 }
 
 export const bytesIn = (reply: RespValue): Uint8Array[] => reply as Uint8Array[];
@@ -16,6 +17,8 @@ export function pairsIn(reply: RespValue): [Uint8Array, Uint8Array][] {
 }
 
 export const PAGE_ROWS = 100;
+/** A page with more than one row has at most this size. */
+const PAGE_BYTES_MAX = 8 * 1024 * 1024;
 
 export interface Page<Row> {
   readonly rows: readonly Row[];
@@ -27,33 +30,89 @@ export interface Page<Row> {
 
 export type ReadPage<Row> = (caller: Caller) => Promise<Page<Row>>;
 
+/** The reply exceeds what the page accepts. */
+export class ReplyTooLarge extends Error {}
+
+/**
+ * Reads `rows` rows, or a tenth as many for as long as the reply is too large for the page or for the node. Returns the
+ * result and the number that was asked for.
+ */
+export async function readFitting<Result>(
+  caller: Caller,
+  rows: number,
+  read: (rows: number, caller: Caller) => Promise<Result> | Result,
+): Promise<[Result, number]> {
+  try {
+    return [await read(rows, rows === 1 ? caller : { call: (command) => caller.call(command, PAGE_BYTES_MAX) }), rows];
+  } catch (error) {
+    const isTooLarge = error instanceof ReplyTooLarge || (error as Error).message.startsWith("the reply exceeds");
+    if (!isTooLarge || rows === 1) throw error;
+    return readFitting(caller, Math.ceil(rows / 10), read);
+  }
+}
+
 /** A search returns what it has found after this many calls, so that the user can decide whether it goes on. */
 const SCAN_CALLS_MAX = 25;
 /** A search examines this many names in each call, because few of them may match. */
 const SEARCH_COUNT = 2_000;
 
-export interface Scan<Item, Row> {
-  /** The command up to the cursor. */
+export interface Scan<Row> {
+  /** The command up to the cursor. It must reply with names only. */
   readonly command: Command;
-  /** The options that select items, such as MATCH. */
-  readonly filter: Command;
-  itemsIn(reply: RespValue): Item[];
-  rowsOf(items: Item[], caller: Caller): Promise<Row[]> | Row[];
+  readonly options?: Command;
+  /** Only the names that begin with this are listed. */
+  readonly prefix: Uint8Array;
+  /** True if `options` leave out some names. */
+  readonly isFiltered?: boolean;
+  /** Reads the current state of the names, and leaves out those that no longer exist. */
+  rowsOf(names: Uint8Array[], caller: Caller): Promise<Row[]>;
+  /** Tells whether the scan would find this name. */
+  has(name: Uint8Array, caller: Caller): Promise<boolean>;
 }
 
-/** Pages through a command of the SCAN family. Items beyond a full page are carried over to the next. */
-export function scanPages<Item, Row>(scan: Scan<Item, Row>, from?: string, carried: Item[] = []): ReadPage<Row> {
+interface ScanPosition {
+  /** Undefined before the first call. */
+  readonly cursor?: string | undefined;
+  /** The names that were found beyond the previous page. Their values are read only when they are shown. */
+  readonly carried: readonly Uint8Array[];
+  /** The name that the first page has listed ahead of the scan. */
+  readonly listed?: Uint8Array | undefined;
+  readonly pageRows: number;
+}
+
+/** Pages through a command of the SCAN family. A name that equals the prefix is on the first page, without a search. */
+export const scanPages =
+  <Row>(scan: Scan<Row>): ReadPage<Row> =>
+  async (caller) => {
+    const { prefix } = scan;
+    const isName = prefix.length > 0 && (await scan.has(prefix, caller));
+    return scanFrom(scan, { pageRows: PAGE_ROWS, carried: [], ...(isName && { carried: [prefix], listed: prefix }) })(
+      caller,
+    );
+  };
+
+function scanFrom<Row>(scan: Scan<Row>, position: ScanPosition): ReadPage<Row> {
+  const { command, prefix, options = [], isFiltered = false } = scan;
+  const filter = [...(prefix.length === 0 ? [] : ["MATCH", prefixPattern(prefix)]), ...options];
+  const { listed } = position;
   return async (caller) => {
-    let [cursor, items] = [from, carried];
-    const count = `${scan.filter.length === 0 ? PAGE_ROWS : SEARCH_COUNT}`;
-    for (let calls = 0; cursor !== "0" && items.length < PAGE_ROWS && calls < SCAN_CALLS_MAX; calls += 1) {
-      const reply = await caller.call([...scan.command, cursor ?? "0", ...scan.filter, "COUNT", count]);
-      const [next, found] = reply as [Uint8Array, RespValue];
-      [cursor, items] = [latin1(next), items.concat(scan.itemsIn(found))];
+    let { cursor, carried: names } = position;
+    let count = prefix.length > 0 || isFiltered ? SEARCH_COUNT : position.pageRows;
+    for (let calls = 0; cursor !== "0" && names.length < position.pageRows && calls < SCAN_CALLS_MAX; calls += 1) {
+      const start = [...command, cursor ?? "0", ...filter];
+      const [reply, fitting] = await readFitting(caller, count, (rows, limited) =>
+        limited.call([...start, "COUNT", `${rows}`]),
+      );
+      const [next, found] = reply as [Uint8Array, Uint8Array[]];
+      [cursor, count] = [latin1(next), fitting];
+      names = names.concat(found.filter((name) => listed === undefined || !bytesEqual(name, listed)));
     }
-    const rest = items.slice(PAGE_ROWS);
-    const rows = await scan.rowsOf(items.slice(0, PAGE_ROWS), caller);
-    const next = cursor === "0" && rest.length === 0 ? undefined : scanPages(scan, cursor, rest);
+    const [rows, pageRows] = await readFitting(caller, position.pageRows, (shown, limited) =>
+      names.length === 0 ? [] : scan.rowsOf(names.slice(0, shown), limited),
+    );
+    const carried = names.slice(pageRows);
+    const isLast = cursor === "0" && carried.length === 0;
+    const next = isLast ? undefined : scanFrom(scan, { cursor, carried, listed, pageRows });
     return { rows, next, ...(cursor !== undefined && cursor !== "0" && { cursor }) };
   };
 }

@@ -1,6 +1,9 @@
 import { latin1 } from "./bytes.ts";
 import type { Change } from "./commands.ts";
 
+/** A text field with more than this becomes too slow to use. */
+export const EDITED_BYTES_MAX: number = 1024 * 1024;
+
 export interface Field {
   readonly label: string;
   /** Bytes are edited as text with optional escapes. A string is a short word, such as a number. */

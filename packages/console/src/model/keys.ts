@@ -1,8 +1,8 @@
 /** The commands that list keys, describe one, and change a key as a whole or as a string. */
-import { latin1, prefixPattern } from "./bytes.ts";
+import { latin1, leading } from "./bytes.ts";
 import { COLLECTIONS } from "./collections.ts";
-import { bytesIn, type Caller, type ReadPage, scanPages } from "./commands.ts";
-import { type Form, fieldsOf, seconds } from "./forms.ts";
+import { type Caller, type Command, type ReadPage, scanPages } from "./commands.ts";
+import { EDITED_BYTES_MAX, type Form, fieldsOf, seconds } from "./forms.ts";
 
 const EMPTY = new Uint8Array(0);
 export const TYPES: readonly string[] = ["string", ...COLLECTIONS.keys()];
@@ -12,12 +12,14 @@ export interface KeyRow {
   readonly type: string;
 }
 
+const NO_ACCESS = "no access";
+
 /** SCAN also lists the keys that the user may not read. */
 async function typeOf(caller: Caller, key: Uint8Array): Promise<string> {
   try {
     return (await caller.call(["TYPE", key])) as string;
   } catch (error) {
-    if ((error as Error).message.startsWith("NOPERM")) return "no access";
+    if ((error as Error).message.startsWith("NOPERM")) return NO_ACCESS;
     throw error;
   }
 }
@@ -28,11 +30,16 @@ const byName = new Intl.Collator("en", { numeric: true });
 export const keyPages = (prefix: Uint8Array, type: string): ReadPage<KeyRow> =>
   scanPages({
     command: ["SCAN"],
-    filter: [...(prefix.length === 0 ? [] : ["MATCH", prefixPattern(prefix)]), ...(type === "" ? [] : ["TYPE", type])],
-    itemsIn: bytesIn,
-    rowsOf: (keys, caller) => {
+    prefix,
+    ...(type !== "" && { options: ["TYPE", type], isFiltered: true }),
+    async rowsOf(keys, caller) {
       const sorted = [...new Map(keys.map((key) => [latin1(key), key]))].sort(([a], [b]) => byName.compare(a, b));
-      return Promise.all(sorted.map(async ([, key]) => ({ key, type: await typeOf(caller, key) })));
+      const rows = await Promise.all(sorted.map(async ([, key]) => ({ key, type: await typeOf(caller, key) })));
+      return rows.filter((row) => row.type !== "none");
+    },
+    async has(key, caller) {
+      const found = await typeOf(caller, key);
+      return type === "" ? found !== "none" && found !== NO_ACCESS : found === type;
     },
   });
 
@@ -83,21 +90,25 @@ export interface StringPart {
   readonly edit: Form;
 }
 
-/** Each page has one part. A string of one page is replaced when it is edited, and a longer one is overwritten in place. */
+/** Each page has one part. A string of up to EDITED_BYTES_MAX is edited as a whole, and a longer one part by part. */
 export function stringPages(key: Uint8Array, start: string): ReadPage<StringPart> {
   return async (caller) => {
     if (!/^\d{0,10}$/.test(start)) throw new Error("The offset must be a whole number.");
     const offset = Number(start);
-    const read = ["GETRANGE", key, `${offset}`, `${offset + STRING_PAGE_BYTES}`];
     // One more byte is read, to learn whether the string goes on.
+    const range = (from: number, length: number): Command => ["GETRANGE", key, `${from}`, `${from + length}`];
+    const isShort = Number(await caller.call(["STRLEN", key])) <= EDITED_BYTES_MAX;
+    const read = isShort ? range(0, EDITED_BYTES_MAX) : range(offset, STRING_PAGE_BYTES);
     const reply = (await caller.call(read)) as Uint8Array;
-    const bytes = reply.subarray(0, STRING_PAGE_BYTES);
-    const isLast = reply.length === bytes.length;
+    if (reply.length > EDITED_BYTES_MAX) throw new Error("The string has grown in the meantime. Refresh.");
+    const rest = isShort ? reply.subarray(offset) : reply;
+    const bytes = leading(rest, STRING_PAGE_BYTES);
+    const isLast = rest.length === bytes.length;
     const edit: Form = {
-      fields: fieldsOf({ Value: bytes }),
+      fields: fieldsOf({ Value: isShort ? reply : bytes }),
       change([next = EMPTY]) {
         const guard = { read, reply };
-        if (offset === 0 && isLast) return { guard, writes: [["SET", key, next, "KEEPTTL"]] };
+        if (isShort) return { guard, writes: [["SET", key, next, "KEEPTTL"]] };
         if (next.length < bytes.length || (next.length > bytes.length && !isLast)) {
           throw new Error(`This part of a long string must keep its ${bytes.length} bytes, but has ${next.length}.`);
         }

@@ -2,8 +2,18 @@ import { RespError, type RespValue } from "@sherd/client/protocol";
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import { escaped, latin1, latin1Bytes, plainText, prefixPattern, unescaped, utf8, utf8Bytes } from "./bytes.ts";
+import { COLLECTIONS } from "./collections.ts";
 import { complete, redacted, replyText, splitLine, withLastWord } from "./command-line.ts";
-import { applyChange, bytesIn, type Caller, type Command, type ReadPage, scanPages } from "./commands.ts";
+import {
+  applyChange,
+  type Caller,
+  type Command,
+  type Page,
+  type ReadPage,
+  ReplyTooLarge,
+  scanPages,
+} from "./commands.ts";
+import { stringPages } from "./keys.ts";
 import { combined, extended, fittingPeriodMs, NO_SERIES } from "./series.ts";
 
 const anyBytes = fc.oneof(
@@ -44,6 +54,8 @@ test("a line is split and a reply is printed as in redis-cli, and passwords are 
   expect(replyText([1, [null, new RespError("ERR x")], []])).toBe(
     "1) (integer) 1\n2) 1) (nil)\n   2) (error) ERR x\n3) (empty array)",
   );
+  expect(replyText(Array(2_000).fill(new Uint8Array(20_000)))).toMatch(/only the first 4 lines are shown\)$/);
+  expect(redacted('"auth" a')).toBe('"auth" …');
   expect(["AUTH a b", "hello 3 auth a b", "acl setuser a >b", "get auth b"].map(redacted)).toEqual([
     "AUTH …",
     "hello 3 auth …",
@@ -77,6 +89,16 @@ function callerOf(reply: (words: string[]) => RespValue): Caller & { readonly se
   return { sent, call };
 }
 
+async function allPages<Row>(caller: Caller, first: ReadPage<Row>): Promise<(readonly Row[])[]> {
+  const pages: (readonly Row[])[] = [];
+  for (let read: ReadPage<Row> | undefined = first; read !== undefined; ) {
+    const page: Page<Row> = await read(caller);
+    pages.push(page.rows);
+    read = page.next;
+  }
+  return pages;
+}
+
 test("the pages of a scan have every item once, however the replies are sized", async () => {
   const sizes = [250, ...Array<number>(30).fill(0), 7, 99];
   let last = 0;
@@ -85,20 +107,49 @@ test("the pages of a scan have every item once, however the replies are sized", 
     latin1Bytes(`${(Number(cursor) + 1) % sizes.length}`),
     replies[Number(cursor)]!,
   ]);
-  const pages: number[][] = [];
-  let read: ReadPage<number> | undefined = scanPages({
-    command: ["SCAN"],
-    filter: [],
-    itemsIn: bytesIn,
-    rowsOf: (items) => items.map((item) => Number(latin1(item))),
-  });
-  while (read !== undefined) {
-    const page: Awaited<ReturnType<ReadPage<number>>> = await read(caller);
-    pages.push([...page.rows]);
-    read = page.next;
-  }
+  const rowsOf = async (names: Uint8Array[]) => names.map((name) => Number(latin1(name)));
+  const pagesWith = (prefix: string) =>
+    allPages(caller, scanPages({ command: ["SCAN"], prefix: latin1Bytes(prefix), rowsOf, has: async () => true }));
+  const pages = await pagesWith("");
   expect(pages.map(({ length }) => length)).toEqual([100, 100, 50, 100, 6]);
   expect(pages.flat()).toEqual([...Array(last).keys()]);
+  expect((await pagesWith("355")).flat()).toEqual([355, ...Array(355).keys()]);
+});
+
+test("a page of a hash shows the current values, also if an earlier page has found its fields", async () => {
+  const hash = new Map(Array.from({ length: 150 }, (_, at) => [`f${at}`, latin1Bytes("old")]));
+  const caller = callerOf(([name, , ...args]) => {
+    if (name === "HSCAN") return [latin1Bytes("0"), [...hash.keys()].map(latin1Bytes)];
+    return name === "HMGET" ? args.map((field) => hash.get(field) ?? null) : args.slice(2).map(() => -1);
+  });
+  const first = await COLLECTIONS.get("hash")!.searches["Field prefix"]!(latin1Bytes("h"), latin1Bytes(""))(caller);
+  hash.set("f101", latin1Bytes("new")).delete("f100");
+  const { rows } = await first.next!(caller);
+  expect([rows.length, rows[0]?.cells]).toEqual([49, [latin1Bytes("f101"), latin1Bytes("new"), ""]]);
+});
+
+test("a page has fewer rows if the reply would be too large", async () => {
+  const caller = callerOf(([name, , from, to]) => {
+    if (name === "LLEN") return 25;
+    if (Number(to) - Number(from) >= 10) throw new ReplyTooLarge();
+    return Array.from({ length: Math.min(25, Number(to) + 1) - Number(from) }, () => latin1Bytes("x"));
+  });
+  const pages = await allPages(
+    caller,
+    COLLECTIONS.get("list")!.searches["Start at index"]!(latin1Bytes("l"), latin1Bytes("")),
+  );
+  expect(pages.map((rows) => rows[0]?.cells[0])).toEqual(["0", "10", "20"]);
+  expect(caller.sent.filter((name) => name === "LRANGE")).toHaveLength(4);
+});
+
+test("the pages of a string split no character, and any of them edits the whole string", async () => {
+  const value = utf8Bytes("€".repeat(30_000));
+  const caller = callerOf(([name, , from, to]) =>
+    name === "STRLEN" ? value.length : value.subarray(Number(from), Number(to) + 1),
+  );
+  const parts = (await allPages(caller, stringPages(latin1Bytes("s"), ""))).flat();
+  expect(parts.map(({ bytes }) => plainText(bytes)?.length)).toEqual([21_845, 8_155]);
+  expect(parts[1]?.edit.fields[0]?.value).toEqual(value);
 });
 
 test("a change is not made if its guard fails, and a failure within it is reported", async () => {

@@ -34,12 +34,8 @@ export function memberSteps(action: MemberAction, { name }: NodeSummary, view: C
   const others = view.nodes.filter((node) => node.name !== name && node.leaving === undefined);
   const led = hosted.filter(({ leader }) => leader === name).length;
   return [
-    `${name} hands over ${copies}. Each is copied to the node with the fewest replicas that lacks it, among ${others.map((node) => node.name).join(", ")}.`,
-    ...(led === 0
-      ? []
-      : [
-          `Other nodes become the leaders of the ${counted(led, "group")} that it leads. Clients are served meanwhile.`,
-        ]),
+    `${name} hands over ${copies}. They go to ${others.map((node) => node.name).join(", ")}, so that zones and nodes stay even.`,
+    ...(led === 0 ? [] : [`It transfers the leadership of ${counted(led, "group")}. Clients are served meanwhile.`]),
     action === "drain"
       ? `${name} stays in the cluster without replicas, until you choose Fill.`
       : `${name} leaves the cluster for good, and its process exits.`,

@@ -43,8 +43,9 @@ interface ListProps {
 
 function List({ title, note, loaded: { value, error }, columns, minor, empty, rows }: ListProps) {
   const missing = value?.missing ?? [];
+  const lacks = error === undefined ? missing.length > 0 && `without ${missing.join(", ")}` : `outdated: ${error.message}`;
   return (
-    <Card title={title} note={value && (missing.length === 0 ? note : `without ${missing.join(", ")}`)}>
+    <Card title={title} note={value && (lacks || note)}>
       <div class="short">
         {rows.length === 0 ? (
           <Empty>{error?.message ?? (value ? empty : "Loading …")}</Empty>
@@ -60,14 +61,14 @@ function List({ title, note, loaded: { value, error }, columns, minor, empty, ro
 
 function HotKeys({ cluster }: { readonly cluster: ClusterView | undefined }) {
   const loaded = useReports("hotKeys", POLL_MS);
-  const keys = (loaded.value?.reports ?? []).flatMap(({ report }) => report);
+  const keys = (loaded.value?.reports ?? []).flatMap(({ node, report }) => report.map((one) => ({ ...one, node })));
   const shardOf = (slot: number): number | undefined =>
     cluster?.groups.find(({ slots }) => slots.some(({ from, to }) => from <= slot && slot <= to))?.group;
   const rows = keys
     .sort((left, right) => right.commandsPerSecond - left.commandsPerSecond)
     .slice(0, ROWS_MAX)
-    .map(({ database, slot, key, isTruncated, commandsPerSecond }) => (
-      <tr key={`${database} ${key}`}>
+    .map(({ node, database, slot, key, isTruncated, commandsPerSecond }) => (
+      <tr key={`${node} ${database} ${slot} ${key}`}>
         <td class="mono wide" title={shown(key)}>
           {isTruncated ? `${shown(key)}…` : <a href={linkToKey(database, shown(key))}>{shown(key)}</a>}
         </td>

@@ -8,6 +8,14 @@ import { Card, Periods } from "../common/parts.tsx";
 const RANGES = 128;
 const SLOTS_PER_RANGE = SLOT_COUNT / RANGES;
 const COLORS = ["heat-0", "heat-1", "heat-2", "heat-3"];
+const STEPS: Readonly<Record<string, readonly number[]>> = {
+  ArrowLeft: [-1, 0],
+  ArrowRight: [1, 0],
+  ArrowUp: [0, -1],
+  ArrowDown: [0, 1],
+};
+
+const within = (position: number, count: number): number => Math.max(0, Math.min(count - 1, position));
 
 /** One column for each time, with the commands per second of each range. It is empty if no node has a sample. */
 function columnsOf(series: Series<LoadSample>, times: readonly number[]): number[][] {
@@ -52,6 +60,12 @@ export function HeatMap({ series }: { readonly series: Series<LoadSample> }) {
   const last = columns.at(-1) ?? [];
   const [x, y] = pointed ?? [columns.length - 1, last.indexOf(Math.max(...last))];
   const value = columns[x]?.[y];
+  const move = (event: KeyboardEvent): void => {
+    const [right, down] = STEPS[event.key] ?? [];
+    if (right === undefined || down === undefined) return;
+    event.preventDefault();
+    setPointed([within(x + right, columns.length), within(y + down, RANGES)]);
+  };
   const slots = range({ from: y * SLOTS_PER_RANGE, to: (y + 1) * SLOTS_PER_RANGE - 1 });
   const reading = `${pointed ? `At ${clock(times[x] ?? 0)}` : "Busiest now"}: slots ${slots}, ${rate(value)} commands/s`;
   return (
@@ -65,7 +79,10 @@ export function HeatMap({ series }: { readonly series: Series<LoadSample> }) {
         <canvas
           ref={canvas}
           role="img"
-          aria-label="Heat map of the load by slot and time"
+          aria-label="Heat map of the load by slot and time. The arrow keys read its cells."
+          tabIndex={0}
+          onKeyDown={move}
+          onBlur={() => setPointed(undefined)}
           onPointerMove={point}
           onPointerLeave={() => setPointed(undefined)}
         />
@@ -76,7 +93,7 @@ export function HeatMap({ series }: { readonly series: Series<LoadSample> }) {
         </div>
       </div>
       <div class="pager">
-        <span>{value === undefined || (value === 0 && !pointed) ? "No commands were recorded." : reading}</span>
+        <span aria-live={pointed && "polite"}>{value === undefined || (value === 0 && !pointed) ? "No commands were recorded." : reading}</span>
         <span class="tools muted" aria-hidden="true">
           0 <i class="scale" /> {rate(max)}
         </span>

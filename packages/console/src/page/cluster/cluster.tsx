@@ -29,12 +29,12 @@ function Nodes({ cluster }: Props) {
     <Card title="Nodes">
       <Table label="Nodes" minor={[3, 4, 5, 6, 7, 8]} columns={mayAct ? COLUMNS : COLUMNS.slice(0, -1)}>
         {cluster.nodes.map((member) => {
-          const { id, name, state, leaving, addresses } = member;
+          const { id, name, state, leaving, addresses, zone } = member;
           const details = cluster.details[id];
           return (
             <tr key={id}>
               <th scope="row" title={details && `sherd ${details.version}`}>
-                {name}
+                {name} {zone && <span class="muted zone">{zone}</span>}
               </th>
               <td title={member.problems.map(({ text }) => text).join("\n")}>
                 <Badge tone={TONES[state]}>{state}</Badge> {leaving && <Badge tone="notice">{leaving}</Badge>}

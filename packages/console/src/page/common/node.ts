@@ -1,13 +1,16 @@
 import { encodeCommand, RespError, RespReplyParser, type RespValue } from "@sherd/client/protocol";
 import { latin1, utf8Bytes } from "../../model/bytes.ts";
-import type { Caller, Command } from "../../model/commands.ts";
+import { type Caller, type Command, ReplyTooLarge } from "../../model/commands.ts";
 
 /** A node waits 2 s for the others, so a reply that takes this long means that the node itself does not answer. */
 const REQUEST_MS_MAX = 6_000;
+/** A node fails a command after 10 s, unless a long command holds it up. A connection may also be dead without notice. */
+const REPLY_MS_MAX = 30_000;
 /** The node accepts no larger WebSocket message. */
 const MESSAGE_BYTES_MAX = 256 * 1024;
 /** A larger reply would stall the page. */
-const REPLY_MIB_MAX = 64;
+const REPLY_BYTES_MAX = 64 * 1024 * 1024;
+const UNCERTAIN = "A write may or may not have taken effect.";
 
 /** A request that failed. `status` is 0 if there was no response. */
 export class RequestError extends Error {
@@ -51,10 +54,12 @@ export class NodeAccess {
     url.protocol = url.protocol === "https:" ? "wss:" : "ws:";
     const encoded = this.#credentials?.replaceAll("+", "-").replaceAll("/", "_").replaceAll("=", "");
     const socket = new WebSocket(url, encoded === undefined ? ["resp"] : ["resp", `basic.${encoded}`]);
+    const timer = setTimeout(() => socket.close(), REQUEST_MS_MAX);
     const isOpen = await new Promise<boolean>((resolve) => {
       socket.onopen = () => resolve(true);
       socket.onclose = () => resolve(false);
     });
+    clearTimeout(timer);
     if (!isOpen) {
       // A browser does not tell a page why a WebSocket was refused, so the node is asked for the reason.
       await this.get("commands");
@@ -89,28 +94,30 @@ export class Connection implements Caller {
   isClosed = false;
   readonly #socket: WebSocket;
   readonly #parser = new RespReplyParser();
-  readonly #waiting: { resolve(reply: RespValue): void; reject(error: Error): void }[] = [];
+  readonly #waiting: { resolve(reply: RespValue): void; reject(error: Error): void; readonly bytesMax: number }[] = [];
   #replyBytes = 0;
 
   constructor(socket: WebSocket) {
     this.#socket = socket;
     socket.binaryType = "arraybuffer";
     socket.onmessage = ({ data }: MessageEvent<ArrayBuffer>) => this.#receive(new Uint8Array(data));
-    socket.onclose = () => this.close("The connection to the node was lost. A write may or may not have taken effect.");
+    socket.onclose = () => this.close(`The connection to the node was lost. ${UNCERTAIN}`);
   }
 
-  /** Resolves with any reply, also with an error. */
-  send(command: Command): Promise<RespValue> {
+  /** Resolves with any reply, also with an error, and waits without a limit. */
+  send(command: Command, bytesMax: number = REPLY_BYTES_MAX): Promise<RespValue> {
     if (this.isClosed) return Promise.reject(new Error("The connection to the node is closed."));
     const bytes = encodeCommand(command);
     for (let at = 0; at < bytes.length; at += MESSAGE_BYTES_MAX) {
       this.#socket.send(bytes.subarray(at, at + MESSAGE_BYTES_MAX));
     }
-    return new Promise((resolve, reject) => this.#waiting.push({ resolve, reject }));
+    return new Promise((resolve, reject) => this.#waiting.push({ resolve, reject, bytesMax }));
   }
 
-  async call(command: Command): Promise<RespValue> {
-    const reply = await this.send(command);
+  async call(command: Command, replyBytesMax?: number): Promise<RespValue> {
+    const giveUp = (): void => this.close(`The node has not replied within ${REPLY_MS_MAX / 1_000} s. ${UNCERTAIN}`);
+    const timer = setTimeout(giveUp, REPLY_MS_MAX);
+    const reply = await this.send(command, replyBytesMax).finally(() => clearTimeout(timer));
     if (reply instanceof RespError) throw new Error(reply.message.replace(/^ERR /, ""));
     return reply;
   }
@@ -124,12 +131,21 @@ export class Connection implements Caller {
   }
 
   #receive(bytes: Uint8Array): void {
+    if (this.isClosed) return;
     this.#replyBytes += bytes.length;
-    if (this.#replyBytes > REPLY_MIB_MAX * 1024 * 1024) {
-      this.close(`The reply is larger than ${REPLY_MIB_MAX} MiB, which is too much for the console. Use a client.`);
-      return;
+    const bytesMax = this.#waiting[0]?.bytesMax ?? REPLY_BYTES_MAX;
+    if (this.#replyBytes > bytesMax) {
+      const text = `The reply is larger than ${bytesMax / 1024 / 1024} MiB, which is too much for the console. Use a client.`;
+      this.#waiting.shift()?.reject(new ReplyTooLarge(text));
+      return this.close(`The connection was closed, because an earlier reply was too large. ${UNCERTAIN}`);
     }
-    for (const reply of this.#parser.push(bytes)) {
+    let replies: RespValue[];
+    try {
+      replies = this.#parser.push(bytes);
+    } catch (error) {
+      return this.close(`The console cannot read the reply: ${(error as Error).message}.`);
+    }
+    for (const reply of replies) {
       this.#replyBytes = 0;
       (this.#waiting.shift()?.resolve ?? this.onUnsolicited)?.(reply);
     }

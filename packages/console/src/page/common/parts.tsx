@@ -1,4 +1,5 @@
 import type { ComponentChildren } from "preact";
+import { useRef } from "preact/hooks";
 import { PERIODS_MS } from "../../model/series.ts";
 
 export type Tone = "good" | "notice" | "warning" | "critical";
@@ -45,11 +46,12 @@ interface TableProps {
   readonly columns: readonly string[];
   /** The positions, from 1 to 8, of the columns that a narrow window leaves out. */
   readonly minor?: readonly number[] | undefined;
+  onKeyDown?(event: KeyboardEvent): void;
   readonly children: ComponentChildren;
 }
 
 /** A table that scrolls within its card, also with the keyboard. */
-export const Table = ({ label, columns, minor, children }: TableProps) => (
+export const Table = ({ label, columns, minor, onKeyDown, children }: TableProps) => (
   <div class="scroll" tabIndex={0} role="group" aria-label={label}>
     <table data-minor={minor?.join(" ")}>
       <thead>
@@ -61,7 +63,7 @@ export const Table = ({ label, columns, minor, children }: TableProps) => (
           ))}
         </tr>
       </thead>
-      <tbody>{children}</tbody>
+      <tbody onKeyDown={onKeyDown}>{children}</tbody>
     </table>
   </div>
 );
@@ -82,20 +84,41 @@ interface PagerProps {
   readonly onNext: (() => void) | undefined;
 }
 
-export const Pager = ({ label, onPrevious, onNext }: PagerProps) => (
-  <div class="pager">
-    <span class="muted" role="status">
-      {label}
-    </span>
-    {(onPrevious ?? onNext) && (
-      <div class="tools">
-        <button type="button" aria-disabled={onPrevious === undefined} onClick={onPrevious}>
-          Previous
-        </button>
-        <button type="button" aria-disabled={onNext === undefined} onClick={onNext}>
-          Next
-        </button>
-      </div>
-    )}
-  </div>
-);
+/** Once the buttons have appeared they stay, so that they keep the focus while a page loads. */
+export function Pager({ label, onPrevious, onNext }: PagerProps) {
+  const hasButtons = useRef(false);
+  hasButtons.current ||= (onPrevious ?? onNext) !== undefined;
+  return (
+    <div class="pager">
+      <span class="muted" role="status">
+        {label}
+      </span>
+      {hasButtons.current && (
+        <div class="tools">
+          <button type="button" aria-disabled={onPrevious === undefined} onClick={onPrevious}>
+            Previous
+          </button>
+          <button type="button" aria-disabled={onNext === undefined} onClick={onNext}>
+            Next
+          </button>
+        </div>
+      )}
+    </div>
+  );
+}
+
+/**
+ * Lets the arrow keys move between the rows of a list or table, to the control with the same text if there is one. Only
+ * the first row should be a stop of the Tab key.
+ */
+export function moveBetweenRows(event: KeyboardEvent): void {
+  const from = event.target as HTMLElement;
+  const row = from.closest("li, tr");
+  const sideways = { ArrowLeft: from.previousElementSibling, ArrowRight: from.nextElementSibling }[event.key];
+  const other = { ArrowUp: row?.previousElementSibling, ArrowDown: row?.nextElementSibling }[event.key];
+  const controls = [...(other?.querySelectorAll<HTMLElement>("a, button") ?? [])];
+  const to = sideways ?? controls.find(({ textContent }) => textContent === from.textContent) ?? controls[0];
+  if (row === null || to === undefined) return;
+  event.preventDefault();
+  (to as HTMLElement).focus();
+}

@@ -1,11 +1,11 @@
-import { useEffect, useMemo, useState } from "preact/hooks";
+import { useEffect, useMemo, useRef, useState } from "preact/hooks";
 import type { ClusterView } from "../../model/api.ts";
 import { escaped, preview, unescaped } from "../../model/bytes.ts";
 import { count, counted, SLOT_COUNT } from "../../model/format.ts";
 import { type KeyRow, keyPages, newKeyForm, TYPES } from "../../model/keys.ts";
-import { linkToKey, useSignedIn } from "../common/hooks.ts";
-import { Card, Empty, Failure, Pager } from "../common/parts.tsx";
-import { Database, type Pages, usePages } from "./database.ts";
+import { linkToKey } from "../common/hooks.ts";
+import { Card, Empty, Failure, moveBetweenRows, Pager } from "../common/parts.tsx";
+import { type Database, type Pages, useDatabase, usePages } from "./database.ts";
 import { FormDialog } from "./form-dialog.tsx";
 import { KeyView } from "./key.tsx";
 import { Search } from "./search.tsx";
@@ -15,16 +15,22 @@ const DATABASES = Array.from({ length: 16 }, (_, number) => number);
 interface Props {
   readonly cluster: ClusterView | undefined;
   readonly parameters: URLSearchParams;
+  /** The node does not answer, or a shard has no leader. */
+  readonly isDown: boolean;
 }
 
-export function Data({ cluster, parameters }: Props) {
-  const { node } = useSignedIn();
+export function Data({ cluster, parameters, isDown }: Props) {
   const number = DATABASES.find((one) => `${one}` === parameters.get("db")) ?? 0;
   const name = parameters.get("key");
-  const database = useMemo(() => new Database(node, number), [number]);
-  useEffect(() => () => database.close(), [database]);
+  const database = useDatabase(number);
   const [version, setVersion] = useState(0);
   const refresh = (): void => setVersion((old) => old + 1);
+  // What could not be read during an outage is read again when it ends.
+  const wasDown = useRef(false);
+  useEffect(() => {
+    if (wasDown.current && !isDown) refresh();
+    wasDown.current = isDown;
+  }, [isDown]);
   return (
     <div class={name === null ? "browser" : "browser has-key"}>
       <Keys {...{ database, cluster, version, refresh }} selected={name} />
@@ -60,7 +66,7 @@ function Keys({ database, cluster, selected, version, refresh }: KeysProps) {
   const [isCreating, setCreating] = useState(false);
   const first = useMemo(() => keyPages(unescaped(prefix), type), [database, prefix, type]);
   const pages = usePages(database, first, version);
-  const rows = pages.value?.rows ?? [];
+  const rows = pages.value?.rows;
   const tools = [
     <button type="button" class="quiet" aria-label="Refresh the keys" onClick={refresh}>
       Refresh
@@ -90,39 +96,50 @@ function Keys({ database, cluster, selected, version, refresh }: KeysProps) {
         </select>
       </div>
       <Failure error={pages.error} />
-      {pages.value && rows.length === 0 && (
+      {pages.value && rows?.length === 0 && (
         <Empty>{pages.value.next ? "No key was found so far. Next continues the search." : "No key was found."}</Empty>
       )}
-      <ul class="keys" aria-busy={pages.isLoading} onKeyDown={moveFocus}>
-        {rows.map((row, at) => {
-          const name = escaped(row.key);
-          return (
-            <li key={name}>
-              <a href={linkToKey(database.number, name)} aria-current={name === selected} tabIndex={at === 0 ? 0 : -1}>
-                <span class="mono">{name === "" ? "(empty name)" : preview(row.key)}</span>
-                <span class="muted">{row.type}</span>
-              </a>
-            </li>
-          );
-        })}
-      </ul>
+      <KeyList {...{ rows, selected }} database={database.number} isLoading={pages.isLoading} />
       <Pager label={describePage(pages)} onPrevious={pages.onPrevious} onNext={pages.onNext} />
       {isCreating && <NewKeyDialog {...{ database, refresh }} onClose={() => setCreating(false)} />}
     </Card>
   );
 }
 
-/** The list is one stop of the Tab key, and the arrow keys move within it. */
-function moveFocus(event: KeyboardEvent): void {
-  if (event.key !== "ArrowDown" && event.key !== "ArrowUp") return;
-  event.preventDefault();
-  const item = (event.target as HTMLElement).closest("li");
-  (event.key === "ArrowDown" ? item?.nextElementSibling : item?.previousElementSibling)?.querySelector("a")?.focus();
+interface KeyListProps extends Pick<KeysProps, "selected"> {
+  readonly database: number;
+  readonly rows: readonly KeyRow[] | undefined;
+  readonly isLoading: boolean;
+}
+
+function KeyList({ database, rows, selected, isLoading }: KeyListProps) {
+  // The view is rendered every second, and a key can have 16 KiB.
+  const links = useMemo(
+    () =>
+      (rows ?? []).map(({ key, type }) => {
+        const name = escaped(key);
+        return { name, type, href: linkToKey(database, name), text: name === "" ? "(empty name)" : preview(key) };
+      }),
+    [rows, database],
+  );
+  const stop = Math.max(0, links.findIndex(({ name }) => name === selected));
+  return (
+    <ul class="keys" aria-busy={isLoading} onKeyDown={moveBetweenRows}>
+      {links.map(({ name, type, href, text }, at) => (
+        <li key={name}>
+          <a href={href} aria-current={name === selected} tabIndex={at === stop ? 0 : -1}>
+            <span class="mono">{text}</span>
+            <span class="muted">{type}</span>
+          </a>
+        </li>
+      ))}
+    </ul>
+  );
 }
 
 function NewKeyDialog({ database, refresh, onClose }: Pick<KeysProps, "database" | "refresh"> & { onClose(): void }) {
   const [type, setType] = useState("string");
-  const form = newKeyForm(type);
+  const form = useMemo(() => newKeyForm(type), [type]);
   const save = async (values: readonly Uint8Array[]): Promise<void> => {
     const key = values[0] as Uint8Array;
     await database.change(key, form.change(values));

@@ -1,7 +1,7 @@
 import type { RespValue } from "@sherd/client/protocol";
-import { useState } from "preact/hooks";
+import { useEffect, useMemo, useState } from "preact/hooks";
 import { applyChange, type Caller, type Change, type Command, type Page, type ReadPage } from "../../model/commands.ts";
-import { type Loaded, useLoad } from "../common/hooks.ts";
+import { type Loaded, useLoad, useSignedIn } from "../common/hooks.ts";
 import type { Connection, NodeAccess } from "../common/node.ts";
 
 /** One database. Reads share a connection, which is opened again after a failure. Each change has its own. */
@@ -16,10 +16,10 @@ export class Database implements Caller {
     this.number = number;
   }
 
-  async call(command: Command): Promise<RespValue> {
+  async call(command: Command, replyBytesMax?: number): Promise<RespValue> {
     if (this.#isClosed) throw new Error("The view was closed.");
     this.#connection ??= this.#open();
-    return (await this.#connection).call(command);
+    return (await this.#connection).call(command, replyBytesMax);
   }
 
   change(key: Uint8Array, change: Change): Promise<void> {
@@ -48,6 +48,14 @@ export class Database implements Caller {
       throw error;
     }
   }
+}
+
+/** Returns a database with a connection of its own, which is closed with the component. */
+export function useDatabase(number: number): Database {
+  const { node } = useSignedIn();
+  const database = useMemo(() => new Database(node, number), [number]);
+  useEffect(() => () => database.close(), [database]);
+  return database;
 }
 
 export interface Pages<Row> extends Loaded<Page<Row>> {

@@ -1,12 +1,9 @@
 import type { ComponentChildren } from "preact";
 import { useState } from "preact/hooks";
 import { escaped, plainText, unescaped, utf8Bytes } from "../../model/bytes.ts";
-import type { Field } from "../../model/forms.ts";
+import { EDITED_BYTES_MAX, type Field } from "../../model/forms.ts";
 import { Dialog } from "../common/dialog.tsx";
 import { Failure } from "../common/parts.tsx";
-
-/** A text field with more than this becomes too slow to use. */
-const EDITED_BYTES_MAX = 1024 * 1024;
 
 interface Props {
   readonly title: string;
@@ -17,49 +14,80 @@ interface Props {
   readonly children?: ComponentChildren;
 }
 
-/** Edits bytes as plain text, or with escapes if they are not plain text or the user asks for that. */
-export function FormDialog({ title, fields, onSave, onClose, children }: Props) {
-  const isTooLarge = fields.some(({ value }) => value.length > EDITED_BYTES_MAX);
-  const [hasEscapes, setEscapes] = useState(
-    () => !isTooLarge && fields.some(({ value }) => typeof value !== "string" && plainText(value) === undefined),
-  );
-  const [typed, setTyped] = useState<Readonly<Record<string, string>>>({});
-  const textOf = ({ label, value }: Field): string =>
-    typed[label] ??
-    (typeof value === "string" ? value : hasEscapes ? escaped(value) : (plainText(value) ?? escaped(value)));
-  const bytesOf = (field: Field): Uint8Array => {
-    if (typeof field.value === "string") return utf8Bytes(textOf(field).trim());
-    if (typed[field.label] === undefined) return field.value;
-    return hasEscapes ? unescaped(textOf(field)) : utf8Bytes(textOf(field));
-  };
-  const needsEscapes = fields.some(
-    ({ value }) => !isTooLarge && typeof value !== "string" && plainText(value) === undefined,
-  );
-  const save = async (): Promise<void> => onSave(fields.map(bytesOf));
+/** The text of each field by its label. */
+interface Texts {
+  readonly hasEscapes: boolean;
+  readonly byLabel: Readonly<Record<string, string>>;
+}
+
+/** A name has an input of one line. */
+const isName = (label: string): boolean => label === "Key" || label === "Field";
+const LINE_FEED = 0x0a;
+
+/** Returns the values as plain text if that is wanted and possible, and otherwise with escapes. */
+function textsOf(fields: readonly Field[], wantsEscapes: boolean): Texts {
+  const plain = fields.map(({ label, value }) => {
+    if (typeof value === "string") return value;
+    return isName(label) && value.includes(LINE_FEED) ? undefined : plainText(value);
+  });
+  const hasEscapes = wantsEscapes || plain.includes(undefined);
+  const texts = fields.map(({ label, value }, at) => [
+    label,
+    hasEscapes && typeof value !== "string" ? escaped(value) : (plain[at] as string),
+  ]);
+  return { hasEscapes, byLabel: Object.fromEntries(texts) };
+}
+
+const NOT_PLAIN = new Error("This is not plain text, so it can be shown only with escapes.");
+const TOO_LARGE = new Error("The console edits elements of up to 1 MiB. Use a client.");
+
+export function FormDialog(props: Props) {
+  const { title, fields, onClose } = props;
+  if (fields.every(({ value }) => value.length <= EDITED_BYTES_MAX)) return <Editor {...props} />;
   return (
-    <Dialog title={title} action="Save" onConfirm={isTooLarge ? undefined : save} onClose={onClose}>
+    <Dialog {...{ title, onClose }}>
+      <Failure error={TOO_LARGE} />
+    </Dialog>
+  );
+}
+
+/** Edits bytes as plain text or with escapes. Switching between the two converts the text, and never changes the bytes. */
+function Editor({ title, fields, onSave, onClose, children }: Props) {
+  const [{ hasEscapes, byLabel }, setTexts] = useState(() => textsOf(fields, false));
+  const [error, setError] = useState<Error>();
+  const textOf = ({ label, value }: Field): string => byLabel[label] ?? (typeof value === "string" ? value : "");
+  const valueOf = (field: Field): Field["value"] =>
+    typeof field.value === "string" ? textOf(field).trim() : (hasEscapes ? unescaped : utf8Bytes)(textOf(field));
+  const toggle = (): void => {
+    const converted = textsOf(
+      fields.map((field) => ({ ...field, value: valueOf(field) })),
+      !hasEscapes,
+    );
+    setTexts(converted);
+    setError(converted.hasEscapes === hasEscapes ? NOT_PLAIN : undefined);
+  };
+  const save = async (): Promise<void> =>
+    onSave(fields.map(valueOf).map((value) => (typeof value === "string" ? utf8Bytes(value) : value)));
+  const type = (label: string, text: string): void =>
+    setTexts((old) => ({ ...old, byLabel: { ...old.byLabel, [label]: text } }));
+  return (
+    <Dialog title={title} action="Save" onConfirm={save} onClose={onClose}>
       {children}
-      {isTooLarge && <Failure error={new Error("The console edits elements of up to 1 MiB. Use a client.")} />}
-      {!isTooLarge &&
-        fields.map((field) => (
-          <label key={field.label}>
-            {field.label}
-            <Input field={field} text={textOf(field)} onInput={(text) => setTyped({ ...typed, [field.label]: text })} />
-          </label>
-        ))}
-      {!isTooLarge && fields.some(({ value }) => typeof value !== "string") && (
+      {fields.map((field) => (
+        <label key={field.label}>
+          {field.label}
+          <Input field={field} text={textOf(field)} onInput={(text) => type(field.label, text)} />
+        </label>
+      ))}
+      {fields.some(({ value }) => typeof value !== "string") && (
         <label class="check">
-          <input
-            type="checkbox"
-            checked={hasEscapes}
-            disabled={needsEscapes}
-            onChange={() => setEscapes(!hasEscapes)}
-          />
+          <input type="checkbox" checked={hasEscapes} onChange={toggle} />
           <span>
-            Interpret the escapes <code>\xNN</code> <code>\n</code> <code>\r</code> <code>\t</code> <code>\\</code>
+            Use the escapes <code>\xNN</code> <code>\n</code> <code>\r</code> <code>\t</code> <code>\\</code>
           </span>
         </label>
       )}
+      <Failure error={error} />
     </Dialog>
   );
 }
@@ -89,7 +117,6 @@ function Input({
     );
   }
   if (typeof value === "string") return <input {...common} placeholder={label.startsWith("TTL") ? "none" : ""} />;
-  const isName = value.length === 0 && (label === "Key" || label === "Field");
-  if (isName) return <input {...common} class="mono" spellcheck={false} autocapitalize="none" />;
+  if (isName(label)) return <input {...common} class="mono" spellcheck={false} autocapitalize="none" />;
   return <textarea {...common} class="mono" spellcheck={false} rows={value.length > 300 ? 14 : 5} />;
 }

@@ -11,7 +11,7 @@ import { linkToKey, useLoad } from "../common/hooks.ts";
 import { Empty, Failure } from "../common/parts.tsx";
 import type { Database } from "./database.ts";
 import { FormDialog } from "./form-dialog.tsx";
-import { CollectionValue, type Editor, StringValue } from "./values.tsx";
+import { CollectionValue, type Editor, LongText, StringValue } from "./values.tsx";
 
 interface Props {
   readonly database: Database;
@@ -24,6 +24,7 @@ interface Props {
 type Asked = { readonly title: string } & (
   | { readonly form: Form }
   | { readonly change: Change; readonly what: string }
+  | { readonly parts: Parameters<Editor["show"]>[1] }
 );
 
 export function KeyView({ database, name, version, refresh }: Props) {
@@ -33,6 +34,7 @@ export function KeyView({ database, name, version, refresh }: Props) {
   const editor: Editor = {
     edit: (title, form) => setAsked({ title, form }),
     remove: (title, what, change) => setAsked({ title, what, change }),
+    show: (title, parts) => setAsked({ title, parts }),
   };
   const apply = (change: Change): Promise<void> => database.change(key, change).then(refresh);
   const close = (): void => setAsked(undefined);
@@ -73,12 +75,12 @@ export function KeyView({ database, name, version, refresh }: Props) {
       )}
       {facts?.type === "string" && <StringValue {...common} length={facts.length} />}
       {collection && <CollectionValue key={facts?.type} {...common} collection={collection} />}
-      {asked && <ChangeDialog asked={asked} apply={apply} onClose={close} />}
+      {asked && <AskedDialog asked={asked} apply={apply} onClose={close} />}
     </section>
   );
 }
 
-function ChangeDialog({
+function AskedDialog({
   asked,
   apply,
   onClose,
@@ -87,6 +89,15 @@ function ChangeDialog({
   apply(change: Change): Promise<void>;
   onClose(): void;
 }) {
+  if ("parts" in asked) {
+    return (
+      <Dialog title={asked.title} onClose={onClose}>
+        {asked.parts.map(([label, bytes]) => (
+          <LongText {...{ label, bytes }} />
+        ))}
+      </Dialog>
+    );
+  }
   if ("form" in asked) {
     const { title, form } = asked;
     return <FormDialog {...{ title, onClose }} fields={form.fields} onSave={(values) => apply(form.change(values))} />;

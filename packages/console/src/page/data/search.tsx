@@ -1,7 +1,21 @@
+import { useEffect, useRef } from "preact/hooks";
+
+interface Props {
+  readonly label: string;
+  /** The input is emptied when this becomes true, because another one has taken over. */
+  readonly isIdle?: boolean;
+  onSearch(text: string): void;
+}
+
 /** An input that reports its text on Enter, and when it is cleared. */
-export function Search({ label, onSearch }: { readonly label: string; onSearch(text: string): void }) {
+export function Search({ label, isIdle = false, onSearch }: Props) {
+  const input = useRef<HTMLInputElement>(null);
+  useEffect(() => {
+    if (isIdle && input.current !== null) input.current.value = "";
+  }, [isIdle]);
   return (
     <input
+      ref={input}
       type="search"
       class="mono"
       aria-label={label}

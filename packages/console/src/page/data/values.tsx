@@ -1,18 +1,19 @@
 import { useMemo, useState } from "preact/hooks";
-import { escaped, plainText, preview, unescaped } from "../../model/bytes.ts";
+import { escaped, leading, PREVIEW_BYTES, plainText, preview, unescaped } from "../../model/bytes.ts";
 import type { Collection, Element } from "../../model/collections.ts";
-import type { Change } from "../../model/commands.ts";
+import type { Change, ReadPage } from "../../model/commands.ts";
 import { count } from "../../model/format.ts";
 import type { Form } from "../../model/forms.ts";
 import { STRING_PAGE_BYTES, stringPages } from "../../model/keys.ts";
-import { Empty, Failure, Pager, Table } from "../common/parts.tsx";
-import { type Database, usePages } from "./database.ts";
+import { Empty, Failure, moveBetweenRows, Pager, Table } from "../common/parts.tsx";
+import { type Database, useDatabase, usePages } from "./database.ts";
 import { Search } from "./search.tsx";
 
-/** Opens the dialogs that change the key. */
+/** Opens the dialogs that change the key, or show a whole element. */
 export interface Editor {
   edit(title: string, form: Form): void;
   remove(title: string, what: string, change: Change): void;
+  show(title: string, parts: readonly (readonly [label: string, bytes: Uint8Array])[]): void;
 }
 
 interface Props {
@@ -29,7 +30,6 @@ export function StringValue({ database, keyBytes, version, editor, length }: Pro
   const part = pages.value?.rows[0];
   const text = useMemo(() => part && { plain: plainText(part.bytes), escaped: escaped(part.bytes) }, [part]);
   const isLong = length > STRING_PAGE_BYTES || start !== "";
-  const place = part && isLong ? `Bytes ${count(part.offset)} to ${count(part.offset + part.bytes.length)}. ` : "";
   return (
     <>
       <div class="filters">
@@ -41,9 +41,9 @@ export function StringValue({ database, keyBytes, version, editor, length }: Pro
         )}
       </div>
       <Failure error={pages.error} />
-      {text && <pre tabIndex={0}>{text.plain ?? text.escaped}</pre>}
+      {text && <pre key={pages.number} tabIndex={0}>{text.plain ?? text.escaped}</pre>}
       <Pager
-        label={`${place}${text && text.plain === undefined ? "Shown with escapes, because this is not plain text." : ""}`}
+        label={part ? describePart(part.offset, part.offset + part.bytes.length, isLong, text?.plain !== undefined) : ""}
         onPrevious={pages.onPrevious}
         onNext={pages.onNext}
       />
@@ -53,6 +53,10 @@ export function StringValue({ database, keyBytes, version, editor, length }: Pro
 
 const cellText = (cell: Uint8Array | string): string => (typeof cell === "string" ? cell : preview(cell));
 
+/** A button must stay with its element when rows shift, because it may have the focus or be under the pointer. */
+const identityOf = ({ cells: [name = ""] }: Element, at: number): string | number =>
+  name.length > PREVIEW_BYTES ? at : `row ${cellText(name)}`;
+
 export function CollectionValue({
   database,
   keyBytes,
@@ -60,24 +64,32 @@ export function CollectionValue({
   editor,
   collection,
 }: Props & { collection: Collection }) {
-  const [search, setSearch] = useState("");
-  const first = useMemo(() => collection.pages(keyBytes, unescaped(search)), [search]);
-  const pages = usePages(database, first, version);
+  const searches = Object.entries(collection.searches);
+  const [{ used, text }, setSearch] = useState({ used: 0, text: "" });
+  const first = useMemo(() => searches[used]?.[1](keyBytes, unescaped(text)) as ReadPage<Element>, [used, text]);
+  // A page that is too large ends its connection, so the elements do not share one with the list of keys.
+  const pages = usePages(useDatabase(database.number), first, version);
   const [one, many] = collection.element;
   const rows = pages.value?.rows ?? [];
   return (
     <>
       <div class="filters">
-        <Search label={collection.search} onSearch={setSearch} />
+        {searches.map(([label], at) => (
+          <Search
+            label={label}
+            isIdle={text !== "" && at !== used}
+            onSearch={(typed) => setSearch({ used: typed === "" ? 0 : at, text: typed })}
+          />
+        ))}
         <button type="button" onClick={() => editor.edit(`New ${one}`, collection.add(keyBytes))}>
           Add {one}
         </button>
       </div>
       <Failure error={pages.error} />
       {rows.length > 0 && (
-        <Table key={pages.number} label="Elements" columns={[...collection.columns, ">Actions"]}>
-          {rows.map((element) => (
-            <Row {...{ element, editor, one }} />
+        <Table key={pages.number} label="Elements" columns={[...collection.columns, ">Actions"]} onKeyDown={moveBetweenRows}>
+          {rows.map((element, at) => (
+            <Row key={identityOf(element, at)} {...{ element, editor, collection }} isFirst={at === 0} isLoading={pages.isLoading} />
           ))}
         </Table>
       )}
@@ -93,34 +105,71 @@ export function CollectionValue({
   );
 }
 
-function Row({ element: { cells, edit, remove }, editor, one }: { element: Element; editor: Editor; one: string }) {
+interface RowProps {
+  readonly element: Element;
+  readonly collection: Collection;
+  readonly editor: Editor;
+  readonly isFirst: boolean;
+  /** The row is about to be replaced, so a click might hit another element. */
+  readonly isLoading: boolean;
+}
+
+function Row({ element: { cells, edit, remove }, collection, editor, isFirst, isLoading }: RowProps) {
   const texts = useMemo(() => cells.map(cellText), [cells]);
+  const [one] = collection.element;
   const name = (texts[0] as string).slice(0, 40);
+  const parts = cells.flatMap((cell, at) =>
+    typeof cell === "string" ? [] : [[collection.columns[at] as string, cell] as const],
+  );
+  const button = (label: string, onClick: () => void) => (
+    <button
+      type="button"
+      class="quiet"
+      aria-label={`${label} ${name}`}
+      tabIndex={isFirst ? 0 : -1}
+      aria-disabled={isLoading}
+      onClick={isLoading ? undefined : onClick}
+    >
+      {label}
+    </button>
+  );
   return (
     <tr>
       {texts.map((text, at) => (
         <td class={typeof cells[at] === "string" ? "muted narrow" : "mono bytes"}>{text}</td>
       ))}
       <td class="actions">
-        {edit && (
-          <button
-            type="button"
-            class="quiet"
-            aria-label={`Edit ${name}`}
-            onClick={() => editor.edit(`Edit the ${one}`, edit)}
-          >
-            Edit
-          </button>
-        )}
-        <button
-          type="button"
-          class="quiet"
-          aria-label={`Delete ${name}`}
-          onClick={() => editor.remove(`Delete this ${one}?`, texts.join("  "), remove)}
-        >
-          Delete
-        </button>
+        {parts.some(([, { length }]) => length > PREVIEW_BYTES) &&
+          button("Show", () => editor.show(`The whole ${one}`, parts))}
+        {edit && button("Edit", () => editor.edit(`Edit ${one} ${name}`, edit))}
+        {button("Delete", () => editor.remove(`Delete this ${one}?`, texts.join("  "), remove))}
       </td>
     </tr>
   );
 }
+
+/** Shows bytes in pages, as plain text if they are that. */
+export function LongText({ label, bytes }: { readonly label: string; readonly bytes: Uint8Array }) {
+  const [offsets, setOffsets] = useState([0]);
+  const offset = offsets.at(-1) as number;
+  const [end, plain, text] = useMemo(() => {
+    const part = leading(bytes.subarray(offset), STRING_PAGE_BYTES);
+    const asPlain = plainText(part);
+    return [offset + part.length, asPlain !== undefined, asPlain ?? escaped(part)] as const;
+  }, [bytes, offset]);
+  return (
+    <section class="long" aria-label={label}>
+      <h3>{label}</h3>
+      <pre key={offset} tabIndex={0}>{text}</pre>
+      <Pager
+        label={describePart(offset, end, offset > 0 || end < bytes.length, plain)}
+        onPrevious={offset > 0 ? () => setOffsets(offsets.slice(0, -1)) : undefined}
+        onNext={end < bytes.length ? () => setOffsets([...offsets, end]) : undefined}
+      />
+    </section>
+  );
+}
+
+const describePart = (from: number, to: number, isLong: boolean, isPlain: boolean): string =>
+  (isLong ? `Bytes ${count(from)} to ${count(to)}. ` : "") +
+  (isPlain ? "" : "Shown with escapes, because this is not plain text.");

@@ -5,6 +5,8 @@ import { colorOf, useIsDark } from "../common/hooks.ts";
 import { Card } from "../common/parts.tsx";
 
 const HEIGHT = 150;
+/** A chart without values needs a range that is plausible for microseconds, bytes and requests. */
+const EMPTY_AXIS_MAX = 1_024;
 
 export interface Line {
   readonly label: string;
@@ -38,11 +40,12 @@ function optionsOf(
     padding: [8, 16, 0, 0],
     legend: { show: false },
     cursor: { y: false, drag: { x: false, y: false }, points: { size: 6 } },
-    scales: { y: { range: (_, __, max) => [0, max > 0 ? max * 1.15 : 1] } },
+    scales: { y: { range: (_, __, max) => [0, max > 0 ? max * 1.15 : EMPTY_AXIS_MAX] } },
     axes: [
       {
         ...axis,
-        size: 24,
+        size: 28,
+        gap: 9,
         space: 70,
         incrs: [1, 2, 5, 10, 15, 30].map((minutes) => minutes * 60_000),
         grid: { show: false },

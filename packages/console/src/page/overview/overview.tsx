@@ -39,7 +39,7 @@ export function Overview({ cluster }: { readonly cluster: ClusterView }) {
         </ul>
       </section>
       <Tiles cluster={cluster} />
-      {history.value === undefined ? <Failure error={history.error} /> : <Charts series={history.value} />}
+      {history.value === undefined ? <Failure error={history.error} /> : <Charts series={history.value} cluster={cluster} />}
     </>
   );
 }
@@ -89,7 +89,8 @@ function linesOf(series: Series<Sample>, periodMs: number) {
   };
 }
 
-function Charts({ series }: { readonly series: Series<Sample> }) {
+function Charts({ series, cluster }: { readonly series: Series<Sample>; readonly cluster: ClusterView }) {
+  const missing = cluster.nodes.map(({ name }) => name).filter((name) => !series.present.includes(name));
   const [chosenMs, setChosenMs] = useState<number>();
   const periodMs = chosenMs ?? fittingPeriodMs(series);
   const { times, requests, latencies, writes, free } = useMemo(() => linesOf(series, periodMs), [series, periodMs]);
@@ -98,6 +99,7 @@ function Charts({ series }: { readonly series: Series<Sample> }) {
       <div class="heading">
         <h2>History</h2>
         {series.byNode.size === 0 && <span class="muted">The first sample is taken within 10 seconds.</span>}
+        {missing.length > 0 && <span class="muted">The charts may lack the samples of {missing.join(", ")}.</span>}
         <div class="tools">
           <Periods value={periodMs} onChange={setChosenMs} />
         </div>

@@ -6,6 +6,8 @@ import { Card } from "../common/parts.tsx";
 import { Transcript } from "./transcript.ts";
 
 const WORDS_SHOWN_MAX = 24;
+/** A position this near to the end of the transcript counts as the end. */
+const END_PIXELS = 24;
 const DELETES_EVERYTHING = /^\s*["']?flush(all|db)\b/i;
 
 /** The command line keeps its connection and its transcript while another view is shown. */
@@ -22,10 +24,19 @@ function TerminalView({ transcript, version }: { readonly transcript: Transcript
   const docs = useLoad(async () => docsOf(await node.withConnection(0, (one) => one.call(["COMMAND", "DOCS"]))), []);
   const [asked, setAsked] = useState<string>();
   const log = useRef<HTMLDivElement>(null);
+  // New messages do not move the transcript while the user has scrolled back.
+  const isFollowing = useRef(true);
+  const onScroll = (): void => {
+    const { scrollTop, scrollHeight, clientHeight } = log.current as HTMLDivElement;
+    isFollowing.current = scrollHeight - scrollTop - clientHeight < END_PIXELS;
+  };
   useLayoutEffect(() => {
-    log.current?.scrollTo(0, log.current.scrollHeight);
+    if (isFollowing.current) log.current?.scrollTo(0, log.current.scrollHeight);
   }, [version]);
-  const run = async (line: string): Promise<void> => void transcript.run(line);
+  const run = async (line: string): Promise<void> => {
+    isFollowing.current = true;
+    void transcript.run(line);
+  };
   const tools = [
     <button type="button" class="quiet" onClick={() => transcript.clear()}>
       Clear
@@ -36,7 +47,7 @@ function TerminalView({ transcript, version }: { readonly transcript: Transcript
   ];
   return (
     <Card title="Command line" note={transcript.waiting > 0 && "waiting for a reply …"} tools={tools}>
-      <div class="transcript" ref={log} role="log" tabIndex={0} aria-label="Transcript">
+      <div class="transcript" ref={log} role="log" tabIndex={0} aria-label="Transcript" onScroll={onScroll}>
         {transcript.entries.length === 0 && (
           <pre class="note">
             Enter a command as in redis-cli. Tab completes a word, and the arrow keys recall lines.

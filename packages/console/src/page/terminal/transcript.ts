@@ -4,8 +4,11 @@ import type { Connection, NodeAccess } from "../common/node.ts";
 
 /** Older lines of the transcript and of the history are dropped. */
 const ENTRIES_MAX = 500;
+/** Older entries are also dropped while the transcript has more characters than this. */
+const CHARACTERS_MAX = 1024 * 1024;
 /** MONITOR and subscriptions can deliver lines faster than the page can show them. */
-const RENDER_MS = 30;
+const RENDER_MS = 100;
+const DISCONNECTED = "Disconnected. The next command opens a new connection, in database 0 and outside MULTI.";
 
 export interface Entry {
   readonly id: number;
@@ -25,6 +28,7 @@ export class Transcript {
   #connection: Promise<Connection> | undefined;
   #isRenderScheduled = false;
   #lastId = 0;
+  #characters = 0;
 
   constructor(node: NodeAccess, onChange: () => void) {
     this.#node = node;
@@ -58,6 +62,7 @@ export class Transcript {
 
   clear(): void {
     this.entries.length = 0;
+    this.#characters = 0;
     this.#onChange();
   }
 
@@ -67,7 +72,8 @@ export class Transcript {
       connection.onUnsolicited = (reply) => this.#addReply(reply);
       connection.onClose = () => {
         this.#connection = undefined;
-        this.#add("note", "Disconnected. The next command opens a new connection, in database 0 and outside MULTI.");
+        // The commands that have failed show their errors first.
+        setTimeout(() => this.#add("note", DISCONNECTED));
       };
       return connection;
     } catch (error) {
@@ -82,7 +88,12 @@ export class Transcript {
 
   #add(kind: Entry["kind"], text: string): void {
     this.#lastId += 1;
-    if (this.entries.push({ id: this.#lastId, kind, text }) > ENTRIES_MAX) this.entries.shift();
+    const { entries } = this;
+    entries.push({ id: this.#lastId, kind, text });
+    this.#characters += text.length;
+    while (entries.length > ENTRIES_MAX || (this.#characters > CHARACTERS_MAX && entries.length > 1)) {
+      this.#characters -= (entries.shift() as Entry).text.length;
+    }
     if (this.#isRenderScheduled) return;
     this.#isRenderScheduled = true;
     setTimeout(() => {
