@@ -160,11 +160,11 @@ test(
     // bootstrap.
     const old = join(cluster.directory, "old.json");
     writeFileSync(old, JSON.stringify({ ...cluster.file, nodes: cluster.file.nodes.slice(0, first.length) }));
-    const beginAnew = (): SherdProcess[] => {
+    const startAgain = (): SherdProcess[] => {
       for (const name of first) rmSync(cluster.dataOf(name), { recursive: true });
       return first.map((name) => cluster.spawn(name, "--cluster", old));
     };
-    await end(beginAnew(), 1);
+    await end(startAgain(), 1);
     expect(cluster.output(first[0] as string)).toMatch(
       /SHERD_UNREACHABLE: .*cannot bootstrap a cluster: .*membership has changed/,
     );
@@ -172,12 +172,12 @@ test(
     const marks = readdirSync(cluster.data).filter((name) => name.startsWith("changed-"));
     expect(marks).toHaveLength(1);
     for (const mark of marks) rmSync(join(cluster.data, mark));
-    const anew = beginAnew();
-    await Promise.all(anew.map(({ ready }) => ready));
+    const restarted = startAgain();
+    await Promise.all(restarted.map(({ ready }) => ready));
     // No member of the real cluster joins the second one, which exits as soon as a member contacts its addresses.
     await cluster.kill("new-1");
     await cluster.start("new-1");
-    await end(anew, 3);
+    await end(restarted, 3);
     expect(cluster.output(first[0] as string)).toMatch(/SHERD_(DATA_EMPTIED|NODE_REMOVED): /);
     await waitUntilHealthy(cluster, names);
     await load.verify(cluster.connect());

@@ -17,7 +17,7 @@ import type { LogStats } from "../../storage/wal/index.ts";
 export interface StatusModel extends NodeObservations {
   /**
    * True if the node admits clients, and every replica on it is running, has a leader and has caught up. A rolling
-   * restart may then proceed to the next node.
+   * restart may then proceed to the next node. Of the shards without slots, only the coordinator's counts.
    */
   readonly ready: boolean;
   readonly problems: readonly Problem[];

@@ -53,6 +53,17 @@ test("a healthy node has no problems", () => {
   expect(problemsWith({})).toEqual([]);
 });
 
+test("a new shard without slots leaves the node ready, unless it is the coordinator's", () => {
+  const map = { ...MAP, shards: MAP.shards.slice(0, 1), slotlessShards: MAP.shards.slice(1) };
+  const electing = { leaderlessGroups: [groupId(2)] };
+  const notCreated = { replicas: [follower(1)] };
+  for (const state of [electing, notCreated]) {
+    expect(problemsWith({ ...state, map })).toEqual([expect.stringMatching(/^(no-leader|catching-up)/)]);
+    expect(problemsWith({ ...state, map: { ...map, coordinator: groupId(2) } })[0]).toMatch(/^!/);
+  }
+  expect(problemsWith({ map, leaderlessGroups: [groupId(1), groupId(2)] })[0]).toMatch(/^!no-leader/);
+});
+
 test("a replica that lags leaves the node ready, and one that is catching up does not", () => {
   const lagging = follower(1, { behind: 5 });
   expect(problemsWith({ replicas: [lagging, follower(2)] })).toEqual(["behind: behind in shard 1: 5 entries behind"]);

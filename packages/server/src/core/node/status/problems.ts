@@ -43,7 +43,8 @@ export function findProblems(node: NodeObservations): Problem[] {
     );
   }
   if (node.leaderlessGroups.length > 0) {
-    add("no-leader", true, `no leader can be reached for ${describeGroups(node.map, node.leaderlessGroups)}`);
+    const unready = node.leaderlessGroups.some((group) => affectsReadiness(node.map, group));
+    add("no-leader", unready, `no leader can be reached for ${describeGroups(node.map, node.leaderlessGroups)}`);
   }
   if (node.awaitsCoordinator && !problems.some(({ unready }) => unready)) {
     add("no-coordinator", true, "the new cluster is still creating its coordinator");
@@ -69,6 +70,14 @@ export function findProblems(node: NodeObservations): Problem[] {
   return [...problems, ...diskProblems(node.disk)];
 }
 
+/**
+ * A shard without slots serves no client, unless it is the coordinator's. Resharding creates such shards on all nodes at
+ * once, and a load balancer would drop every node if their first elections made the nodes unready.
+ */
+function affectsReadiness(map: ClusterMap, group: GroupId): boolean {
+  return group === coordinatorOf(map) || map.slotlessShards?.some((shard) => shard.group === group) !== true;
+}
+
 /** Replicas that are stopped or have no leader are left out, because they are reported as such. */
 function lagProblems(node: NodeObservations): Problem[] {
   const leaderless = new Set(node.leaderlessGroups);
@@ -80,9 +89,8 @@ function lagProblems(node: NodeObservations): Problem[] {
     ...running.filter(({ isCatchingUp }) => isCatchingUp).map(({ group }) => group),
   ];
   if (catchingUp.length > 0) {
-    return [
-      { kind: "catching-up", unready: true, text: `catching up in ${describeGroups(node.map, catchingUp)}${lag}` },
-    ];
+    const unready = catchingUp.some((group) => affectsReadiness(node.map, group));
+    return [{ kind: "catching-up", unready, text: `catching up in ${describeGroups(node.map, catchingUp)}${lag}` }];
   }
   const lagging = running.filter(({ behind }) => behind > 0).map(({ group }) => group);
   if (lagging.length === 0) return [];

@@ -162,7 +162,7 @@ describe("sending", () => {
   test("an unreadable snapshot is abandoned at once for a new one", () => {
     world.transfers.send(PEER);
     world.answer("granted");
-    // The rows of the cluster map are written anew from memory when they are damaged, and nobody answers the reader.
+    // The rows of the cluster map are rewritten from memory when they are corrupt, and nobody answers the reader.
     world.opens({ isLost: true, next: () => {} });
     world.tick();
     expect([world.closed, world.reports, world.sent.at(-1)?.type]).toEqual([1, [false], "cancelled"]);
