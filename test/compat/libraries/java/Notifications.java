@@ -97,6 +97,12 @@ public class Notifications {
           Thread.sleep(10);
         }
       }
+      // A failover flushes the cache with the same message.
+      writer.flushall();
+      for (int tries = 0; !cached.isEmpty(); tries += 1) {
+        if (tries == 1000) throw new AssertionError("the cache still has " + cached + " after FLUSHALL");
+        Thread.sleep(10);
+      }
     }
   }
 }

@@ -1,4 +1,4 @@
-import { latin1Bytes } from "../../base/index.ts";
+import { keyOfMapKey, latin1Bytes } from "../../base/index.ts";
 import { array, bulk, type CommandSpec, integer, NIL, type Reply } from "../../execution/commands/index.ts";
 import type { WriterId } from "../../execution/state-machine/index.ts";
 import { PushedMessage, type Receiver, type Subscriber, type SubscriberOutputLimits } from "../pubsub/index.ts";
@@ -10,6 +10,8 @@ export interface TrackingClient extends Receiver {
   tracker: Tracker | undefined;
   readonly subscriber: Subscriber | undefined;
   readonly closed: boolean;
+  /** From CLIENT SETINFO. */
+  readonly libraryName: string;
   /** Sends a RESP3 push at once. It follows the replies that have been written, and overtakes all others. */
   pushAhead(message: PushedMessage): void;
 }
@@ -91,6 +93,14 @@ export class Tracker {
     if (this.options.redirect === undefined || subscriber === undefined || subscriber.total === 0) return;
     redirect.push(new PushedMessage("message", CHANNEL, names));
     this.#unread.pushed(redirect);
+  }
+
+  /**
+   * The keys that must be invalidated by name when the client's cache is flushed. Lettuce's `ClientSideCaching` throws on
+   * an invalidation without keys and keeps its values. Other clients are spared the names, which can take megabytes.
+   */
+  keysThatSurviveFlush(): string[] {
+    return this.client.libraryName.startsWith("Lettuce") ? Array.from(this.keys, keyOfMapKey) : [];
   }
 
   #send(client: TrackingClient, message: PushedMessage): void {

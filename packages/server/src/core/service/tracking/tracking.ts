@@ -192,8 +192,10 @@ export class Tracking implements ChangeListener {
     this.#recent.addAll();
     for (const tracker of this.#trackers) {
       if (!isAffected(tracker)) continue;
+      const surviving = tracker.keysThatSurviveFlush();
       this.#keys.forget(tracker);
       tracker.invalidate();
+      if (surviving.length > 0) tracker.invalidate(surviving);
     }
   }
 
