@@ -1,6 +1,6 @@
 /** `sherd cluster recover` and `sherd export --data` after a majority of the nodes is lost. */
-import { createHash } from "node:crypto";
-import { readdirSync, readFileSync, renameSync, statSync } from "node:fs";
+import { createHash, randomBytes } from "node:crypto";
+import { cpSync, readdirSync, readFileSync, renameSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { SherdProcess, sherd } from "@sherd/testkit";
 import { Redis } from "ioredis";
@@ -90,6 +90,12 @@ test("two of three nodes are lost under load: the third is exported and recovere
   const counting = countUntilFailure(connect(cluster, "node-1"), (count) => (counted = count));
   await expect.poll(() => counted, { timeout: WAIT_MS }).toBeGreaterThan(20);
   expect(await recover("--lost", "node-2")).toEqual({ code: 1, output: expect.stringContaining("node-2 is running") });
+  const freeze = (lost: readonly string[]) =>
+    redis.call("CLUSTER", "RECOVER", "FREEZE", JSON.stringify({ number: 1, lost }));
+  const others = (await cluster.status()).nodes.filter(({ name }) => name !== "node-1").map(({ id }) => id);
+  await expect(freeze([])).rejects.toThrow(/no node is named as lost/);
+  await expect(freeze(others)).rejects.toThrow(/is connected to node-/);
+  await expect(freeze(["f".repeat(40)])).rejects.toThrow(/no quorum is lost/);
   await Promise.all([cluster.kill("node-2"), cluster.kill("node-3")]);
 
   await expect(redis.get("key:1")).rejects.toThrow(/^CLUSTERDOWN .*sherd cluster recover/);
@@ -103,7 +109,10 @@ test("two of three nodes are lost under load: the third is exported and recovere
   await counting;
   const before = fingerprintOf(directory);
   const exported = await sherd("export", "--data", directory, stopped);
-  expect(exported).toEqual({ code: 0, output: expect.stringMatching(/exported 309 keys.*with 1 script/s) });
+  expect(exported).toEqual({
+    code: 0,
+    output: expect.stringMatching(/exported 309 keys.*not a snapshot.*with 1 script/s),
+  });
   expect(fingerprintOf(directory)).toEqual(before);
 
   // A node that starts without a quorum admits no client, except for the recovery.
@@ -226,6 +235,60 @@ test("three of five are lost: shards keep their quorum, lose it or vanish, and a
   expect(readFileSync(file, "utf8")).toContain("name=lib");
   const partial = await sherd("export", "--data", cluster.dataOf(lost[0] as string), file);
   expect(partial).toEqual({ code: 1, output: expect.stringMatching(/all keys of the slots \d+-.*is unchanged/s) });
+});
+
+/** Flips a bit of these bytes wherever a file of the directory has them. */
+function corrupt(directory: string, bytes: Buffer): void {
+  const changed = readdirSync(directory).filter((name) => {
+    if (!statSync(join(directory, name)).isFile()) return false;
+    const content = readFileSync(join(directory, name));
+    const first = content.indexOf(bytes);
+    for (let at = first; at >= 0; at = content.indexOf(bytes, at)) content[at] = (content[at] as number) ^ 1;
+    if (first >= 0) writeFileSync(join(directory, name), content);
+    return first >= 0;
+  });
+  expect(changed).not.toEqual([]);
+}
+
+test("a directory with a corrupt log, row or page is exported without those parts, which are named", async () => {
+  const cluster = await TestCluster.start({ nodes: 1, shards: 2 });
+  const [row, page, logged] = [randomBytes(200), randomBytes(200), randomBytes(200)];
+  const redis = connect(cluster, "node-1");
+  await Promise.all(KEYS.map((key) => redis.set(key, key.padEnd(200, key))));
+  await redis.set("{a}row", row);
+  await redis.rpush("list", ...KEYS, page, ...KEYS, ...KEYS);
+  // The first stop flushes the rows, and the start after it moves them to an SSTable.
+  await cluster.terminate("node-1");
+  await cluster.startAll();
+  const again = connect(cluster, "node-1");
+  await again.set("logged", logged);
+  await again.set("last", "write");
+  await cluster.kill("node-1");
+
+  let copies = 0;
+  const exportWith = async (spoil: (directory: string) => void) => {
+    const directory = join(cluster.directory, `copy-${(copies += 1)}`);
+    cpSync(cluster.dataOf("node-1"), directory, { recursive: true, filter: (path) => !statSync(path).isSocket() });
+    spoil(directory);
+    const { code, output } = await sherd("export", "--data", directory, `${directory}.jsonl`);
+    expect(code, output).toBeLessThan(2);
+    return { code, output, lines: keyLinesOf(`${directory}.jsonl`).filter((line) => !line.includes('"leftOut"')) };
+  };
+  const whole = await exportWith(() => {});
+  expect([whole.code, whole.lines.length]).toEqual([0, KEYS.length + 4]);
+  const cases = [
+    ["log", logged, "logged", /the latest writes of shard \d.*\.segment/],
+    ["store", row, "{a}row", /corrupt|the keys in/],
+    ["store", page, "list", /"list"/],
+  ] as const;
+  for (const [folder, bytes, key, named] of cases) {
+    const { code, output, lines } = await exportWith((directory) => corrupt(join(directory, folder), bytes));
+    expect({ code, output }).toEqual({ code: 1, output: expect.stringMatching(named) });
+    expect(output).toContain("The export is incomplete");
+    expect(whole.lines).toEqual(expect.arrayContaining(lines));
+    expect(lines.filter((line) => line.startsWith(`{"key":"${key}"`))).toEqual([]);
+    expect(lines.length, output).toBeGreaterThan(KEYS.length - 50);
+  }
 });
 
 test("a cluster of 0.2.0 that has lost its quorum is recovered by this version", async ({ skip }) => {

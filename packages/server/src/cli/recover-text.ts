@@ -12,7 +12,7 @@ function nameOf(map: ClusterMap, group: GroupId): string {
 function whatMayBeLost(map: ClusterMap, { group, kind, survivor }: GroupFate): string {
   if (kind === "intact") return "nothing";
   if (group === META_GROUP) return "the latest changes of users, settings and members";
-  if (group === map.coordinator) return "the latest transaction over several shards";
+  if (group === map.coordinator) return "the latest writes over several shards, each as a whole";
   if (survivor === undefined) return "ALL KEYS";
   const { logTimeMs } = survivor;
   return logTimeMs === 0 ? "all writes" : `writes after ${new Date(logTimeMs).toISOString()}`;
@@ -33,6 +33,8 @@ function rowOf(map: ClusterMap, fate: GroupFate): string[] {
 
 export function describePlan({ before, lost, groups }: RecoveryPlan): string {
   const names = lost.map(({ name }) => name).join(", ");
+  const mayLoseKeys = ({ group, kind }: GroupFate): boolean =>
+    kind !== "intact" && group !== META_GROUP && group !== before.coordinator;
   const head = ["SHARD", "SLOTS", "QUORUM", "BEST SURVIVOR", "KEYS", "WHAT MAY BE LOST"];
   return [
     `Lost nodes: ${names}`,
@@ -40,7 +42,10 @@ export function describePlan({ before, lost, groups }: RecoveryPlan): string {
     ...table([head, ...groups.map((fate) => rowOf(before, fate))]),
     "",
     "Each shard that has lost its quorum continues from its best survivor, or empty if it has none.",
-    "Acknowledged writes that the survivor lacks are lost, and a transaction over several shards may survive in part.",
+    "Acknowledged writes that the survivor lacks are lost.",
+    ...(groups.some(mayLoseKeys)
+      ? ["A write over several shards may survive in part if one of them has lost its quorum."]
+      : []),
     "All surviving nodes restart, and refuse clients until the recovery is complete.",
     `The data directories of ${names} can never be used in this cluster again.`,
     "",

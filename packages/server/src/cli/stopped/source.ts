@@ -83,13 +83,13 @@ async function sourceOf(nodes: readonly StoppedNode[], options: StoppedOptions):
   const extras = extrasOf(shards, options.users ? map : undefined);
   const times = [...shards.values()].map(({ machine }) => machine.applied.logTimeMs);
   const lastMs = Math.max(0, ...times);
-  const origin = `from stopped nodes, whose logs end at ${new Date(lastMs).toISOString()}\n`;
+  const end = lastMs === 0 ? "" : ` The latest write is from ${new Date(lastMs).toISOString()}.`;
   return {
     total: [...shards.values()].reduce((sum, { machine }) => sum + machine.keyspace.keys, 0) || undefined,
     isSnapshot: false,
     extras,
     note:
-      (lastMs === 0 ? "" : origin) +
+      `not a snapshot, so different shards may be from different moments: a stopped node may lack the latest writes of any shard.${end}\n` +
       describeScripts({ texts: extras.scripts }) +
       describeFunctions({ texts: extras.functions }) +
       describeUsers(extras.users.length),

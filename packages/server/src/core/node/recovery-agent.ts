@@ -1,9 +1,15 @@
 import { type GroupId, META_GROUP, mark, type NodeId, SherdError, utf8Bytes } from "../base/index.ts";
 import type { PeerLinks } from "../env/index.ts";
 import { type ErrorReply, errorReply } from "../execution/commands/index.ts";
-import { type ClusterMap, isSuccessorOf } from "../replication/cluster/index.ts";
+import { type ClusterMap, isSuccessorOf, placementsOf } from "../replication/cluster/index.ts";
 import { MessageTag, type PeerMessage } from "../replication/messages/index.ts";
-import { decodeFreeze, type Freeze, type NodeSurvey, recoveriesOf } from "../replication/recovery/index.ts";
+import {
+  decodeFreeze,
+  type Freeze,
+  type NodeSurvey,
+  QUORUM_NOT_LOST,
+  recoveriesOf,
+} from "../replication/recovery/index.ts";
 import type { Replica } from "../replication/replica/index.ts";
 import type { LocalMap } from "./local-map.ts";
 import type { NodeOptions } from "./options.ts";
@@ -32,6 +38,7 @@ interface AgentDependencies {
   readonly links: PeerLinks;
   readonly replicas: ReadonlyMap<GroupId, Replica>;
   readonly persists: ReadonlyMap<GroupId, PersistQueue>;
+  readonly hasLeader: (group: GroupId) => boolean;
 }
 
 /**
@@ -107,16 +114,29 @@ export class RecoveryAgent implements RecoveryControl {
   }
 
   freeze(freeze: Freeze): string | undefined {
-    const { self, disk, env } = this.#options;
+    const { disk, env } = this.#options;
     if (this.#isRestarting) return RESTARTING;
     if (freeze.number !== recoveriesOf(this.#deps.map.current) + 1)
       return "another recovery has been decided meanwhile";
-    if (freeze.lost.includes(self.id)) return "the node is running, so it is not lost";
+    const refusal = this.#whyNotLost(freeze.lost);
+    if (refusal !== undefined) return refusal;
+    // A frozen node no longer learns about leaders.
+    const { map, hasLeader } = this.#deps;
+    if (!this.isFrozen && placementsOf(map.current).every(({ group }) => hasLeader(group))) return QUORUM_NOT_LOST;
     disk.writeFile(FROZEN_FILE, utf8Bytes(JSON.stringify(freeze)));
     this.#freeze = freeze;
     env.log("warn", "frozen for the recovery from a lost quorum", { lost: freeze.lost });
     this.#stopWork();
     return undefined;
+  }
+
+  /** This node's map may be older than the plan's, so a node that it does not list counts as lost. */
+  #whyNotLost(lost: readonly NodeId[]): string | undefined {
+    const { map, links } = this.#deps;
+    if (lost.length === 0) return "no node is named as lost";
+    if (lost.includes(this.#options.self.id)) return "the node is running, so it is not lost";
+    const alive = [...map.current.nodes.values()].find(({ id }) => lost.includes(id) && links.isUp(id));
+    return alive && `the node is connected to ${alive.name}, so that is not lost`;
   }
 
   apply(map: ClusterMap): string | undefined {
@@ -128,8 +148,10 @@ export class RecoveryAgent implements RecoveryControl {
       recovery.lost.length === freeze.lost.length &&
       recovery.lost.every((node) => freeze.lost.includes(node));
     if (!isForFreeze || !this.#isDecision(map)) return "the node is not frozen for this plan";
-    this.#adopt(map);
-    return undefined;
+    // The lost nodes may have returned since the freeze.
+    const refusal = this.#whyNotLost(freeze.lost);
+    if (refusal === undefined) this.#adopt(map);
+    return refusal;
   }
 
   cancel(): string | undefined {

@@ -72,7 +72,7 @@ export interface NodeComponents {
 }
 
 /** The state and the services that depend on no other component. */
-function sharedState(options: NodeOptions) {
+function sharedState(options: NodeOptions, hasLeader: (group: GroupId) => boolean) {
   const { self, env, raft, log, store, links } = options;
   const map = new LocalMap(self, options.map, links);
   const replicas = new Map<GroupId, Replica>();
@@ -98,7 +98,7 @@ function sharedState(options: NodeOptions) {
     numbers,
     broadcast,
     keyChanges: new KeyChangeLinks({ self: self.id, env, links, map, replicas, warnings, numbers, broadcast }),
-    recovery: new RecoveryAgent(options, { map, links, replicas, persists }),
+    recovery: new RecoveryAgent(options, { map, links, replicas, persists, hasLeader }),
     traffic: new Traffic(options.trafficLimits),
     busy: new BusyNodes({ env, links, raft, map, replicas }, options.busyLimits),
     largeRequests: options.largeRequests ?? LARGE_REQUEST_LIMITS,
@@ -111,7 +111,7 @@ function sharedState(options: NodeOptions) {
  */
 export function wireNode(options: NodeOptions): NodeComponents {
   const { self, levels } = options;
-  const base = sharedState(options);
+  const base = sharedState(options, (group): boolean => hints.hasActiveLeader(group));
   const { env, raft, map, replicas, warnings, admission } = base;
   const lookup = { shardOf: (slot: Slot) => map.shardOf(slot), replicaOf: (group: GroupId) => replicas.get(group) };
   const writeCosts = new WriteCosts({ env, admission, ...lookup });
@@ -128,7 +128,7 @@ export function wireNode(options: NodeOptions): NodeComponents {
   // Nodes that miss the bootstrap must join with this release or a newer one, so the others can use the newest level.
   const bootstrapBarrier = new BootstrapBarrier(self.id, map, env, (late) => levels.raise(levels.marks.least, late));
   const upgrade = new Upgrade(base, levels);
-  const hints = new LeaderHints({ ...base, upgrade }, onLeaderChange);
+  const hints: LeaderHints = new LeaderHints({ ...base, upgrade }, onLeaderChange);
   const leadership = new Leadership({ ...base, hints });
   const coordinator: Coordinator = new Coordinator({
     ...base,

@@ -1,8 +1,8 @@
 import { type ClusterId, isHexId, nodeId, SherdError, utf8, utf8Bytes } from "../../base/index.ts";
-import { cancelReplacement, isMembership } from "./membership.ts";
-import { areSettings } from "./settings.ts";
+import { invalidPartOf } from "./map-check.ts";
+import { cancelReplacement } from "./membership.ts";
 import type { ClusterMap, NodeInfo } from "./types.ts";
-import { isUserList, type UsersChange } from "./users.ts";
+import type { UsersChange } from "./users.ts";
 
 const FORMAT = 1;
 /**
@@ -55,23 +55,17 @@ type Encoded = Omit<ClusterMap, "nodes"> & { readonly format: number; readonly n
 export function decodeMap(bytes: Uint8Array, where: string): ClusterMap {
   let plain: Encoded;
   try {
-    plain = JSON.parse(utf8(bytes)) as Encoded;
+    plain = (JSON.parse(utf8(bytes)) ?? {}) as Encoded;
   } catch (error) {
     throw new SherdError("SHERD_DATA_FORMAT", `The cluster map in ${where} is not JSON.`, { cause: error });
   }
   const { format, users, membership, slotlessShards, coordinator, settings, layout, firstLayout, reshard } = plain;
-  if (!isHexId(plain.clusterId) || format !== formatOf(plain)) {
+  if (typeof plain.clusterId !== "string" || !isHexId(plain.clusterId) || format !== formatOf(plain)) {
     throw new SherdError("SHERD_DATA_FORMAT", `The cluster map in ${where} has format ${format}.`);
   }
-  if (users !== undefined && !(Number.isSafeInteger(users.version) && isUserList(users.list))) {
-    throw new SherdError("SHERD_DATA_FORMAT", `The cluster map in ${where} has users that cannot be read.`);
-  }
-  if (membership !== undefined && !isMembership(membership)) {
-    throw new SherdError("SHERD_DATA_FORMAT", `The cluster map in ${where} has members that cannot be read.`);
-  }
-  if (settings !== undefined && !areSettings(settings)) {
-    throw new SherdError("SHERD_DATA_FORMAT", `The cluster map in ${where} has settings that cannot be read.`);
-  }
+  const invalid = invalidPartOf(plain);
+  if (invalid !== undefined)
+    throw new SherdError("SHERD_DATA_FORMAT", `The cluster map in ${where} has ${invalid} that cannot be read.`);
   return {
     clusterId: plain.clusterId,
     version: plain.version,

@@ -16,6 +16,7 @@ import {
   FINISH,
   FINISH_CODEC,
   FINISH_REPLY_CODEC,
+  NO_BATCH,
   type SlotReport,
   versionOffsetOfEpoch,
 } from "../../execution/state-machine/index.ts";
@@ -272,18 +273,32 @@ export class Participants implements Shards {
 
   /** Call this on every tick, to reach the shards that have been down. */
   resendFinishes(): void {
+    let unfinishedCommits: readonly BatchId[] | undefined;
     for (const [group, participant] of this.#byGroup) {
       const upTo = participant.unfinished;
       if (upTo === undefined || participant.isFinishInFlight) continue;
       participant.isFinishInFlight = true;
       const committed = this.#decisions.lastCommitOf(group);
-      const call = { group, spec: FINISH, args: [FINISH_CODEC.encode({ upTo, committed })] };
+      unfinishedCommits ??= this.#unfinishedCommits();
+      const otherCommits = unfinishedCommits.filter((batch) => compareBatchIds(batch, committed) !== 0);
+      const call = { group, spec: FINISH, args: [FINISH_CODEC.encode({ upTo, committed, otherCommits })] };
       this.#send(call, (reply) => {
         participant.isFinishInFlight = false;
         if (reply.type === "bulk") this.#onFinished(group, participant, upTo, reply.bytes);
         else this.#onFailure(call, participant, reply);
       });
     }
+  }
+
+  /** The committed batches that a shard may not have applied. That is only the latest one, unless a shard is down. */
+  #unfinishedCommits(): BatchId[] {
+    const batches: BatchId[] = [];
+    for (const [group, { unfinished }] of this.#byGroup) {
+      const batch = unfinished === undefined ? NO_BATCH : this.#decisions.lastCommitOf(group);
+      const isSame = (other: BatchId): boolean => compareBatchIds(batch, other) === 0;
+      if (!isSame(NO_BATCH) && !batches.some(isSame)) batches.push(batch);
+    }
+    return batches;
   }
 
   #onFinished(group: GroupId, participant: Participant, upTo: BatchId, bytes: Uint8Array): void {

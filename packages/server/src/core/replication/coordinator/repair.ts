@@ -126,12 +126,16 @@ export class Repair {
     return new Map(groups.map((group, at) => [group, decode(replies[at])]));
   }
 
-  /** The commits go first, because a discarded batch changes what a later attempt would conclude. */
+  /**
+   * A later attempt must come to the same conclusions. So the commits go first, and each names the others, because it may
+   * replace the only record of one.
+   */
   *#finishBatches(shards: Descriptions): Task<void> {
     const groups = [...shards.keys()];
     const committing = this.shardsThatCommit(shards);
+    const otherCommits = committing.flatMap((group) => shards.get(group)?.prepared?.id ?? []);
     const finish = (group: GroupId, committed: BatchId = NO_BATCH): Send =>
-      this.#call(group, FINISH, FINISH_CODEC.encode({ upTo: this.#upTo, committed }));
+      this.#call(group, FINISH, FINISH_CODEC.encode({ upTo: this.#upTo, committed, otherCommits }));
     if (committing.length > 0) mark("recovery: prepared batch committed");
     if (groups.some((group) => shards.get(group)?.prepared !== undefined && !committing.includes(group)))
       mark("recovery: prepared batch discarded");

@@ -20,7 +20,7 @@ import { CatchUp } from "./catch-up.ts";
 import { ClockSkewMonitor } from "./clock-skew.ts";
 import { ExecutionLoad } from "./execution-load.ts";
 import { LeaderEligibility } from "./leader-eligibility.ts";
-import { Quiescence } from "./quiescence.ts";
+import { HINT_TIMEOUT_MS, Quiescence } from "./quiescence.ts";
 
 /** A node must have been connected for this long before leadership is transferred to it. */
 const STEADY_MS = 2_000;
@@ -75,6 +75,8 @@ export class LeaderHints {
   /** Called when a hint names the leader of a group that has no serving replica on this node. */
   readonly #leaderFound: (group: GroupId) => void;
   readonly #leaders: Map<GroupId, LeaderHint> = new Map();
+  /** When each of those hints arrived. */
+  readonly #heardMs: Map<GroupId, number> = new Map();
   readonly #levels: Map<GroupId, Level> = new Map();
   readonly #draining: Set<NodeId> = new Set();
   readonly #overloaded: Set<NodeId> = new Set();
@@ -116,6 +118,13 @@ export class LeaderHints {
   reachableLeader(group: GroupId): NodeId | undefined {
     const leader = this.leaderOf(group);
     return leader !== undefined && this.isUp(leader.node) ? leader.node : undefined;
+  }
+
+  /** Works like `reachableLeader`, but ignores a hint that the leader has stopped repeating, as it does when it steps down. */
+  hasActiveLeader(group: GroupId): boolean {
+    const heardMs = this.#heardMs.get(group) ?? Number.NEGATIVE_INFINITY;
+    const isRecent = this.#at.env.monotonicMs() - heardMs <= HINT_TIMEOUT_MS;
+    return (this.#at.replicas.get(group)?.serves === true || isRecent) && this.reachableLeader(group) !== undefined;
   }
 
   /**
@@ -242,6 +251,7 @@ export class LeaderHints {
     const knownTerm: Term | undefined = this.#leaders.get(hint.group)?.term;
     if (knownTerm !== undefined && knownTerm > hint.term) return;
     this.#leaders.set(hint.group, { node: from, term: hint.term, keys: hint.keys, databases: hint.databases });
+    this.#heardMs.set(hint.group, nowMs);
     this.#leaderFound(hint.group);
   }
 }

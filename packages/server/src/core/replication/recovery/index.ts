@@ -21,6 +21,7 @@ export {
   encodeSurvey,
   type Freeze,
   type NodeSurvey,
+  QUORUM_NOT_LOST,
   type ReplicaSurvey,
   recoveriesOf,
 } from "./survey.ts";

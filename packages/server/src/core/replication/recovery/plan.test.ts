@@ -1,8 +1,9 @@
 import { expect, test } from "vitest";
-import { bootCounter, clusterId, groupId, index, nodeId, replicaId, term } from "../../base/index.ts";
+import { bootCounter, clusterId, groupId, index, nodeId, replicaId, term, utf8, utf8Bytes } from "../../base/index.ts";
 import { type ClusterMap, decodeMap, emptyMap, encodeMap, membersOf, type NodeInfo } from "../cluster/index.ts";
 import { planRecovery, type RecoveryPlan } from "./plan.ts";
-import type { NodeSurvey, ReplicaSurvey } from "./survey.ts";
+import { recoverCluster } from "./procedure.ts";
+import { encodeSurvey, type NodeSurvey, QUORUM_NOT_LOST, type ReplicaSurvey } from "./survey.ts";
 
 const NEW_ID = clusterId("f".repeat(40));
 const SHARD = groupId(1);
@@ -104,4 +105,36 @@ test.each([
   [["b", "c"], "d,e cannot be reached"],
 ])("the lost nodes %j are refused", (names, reason) => {
   expect(planRecovery([survey(0)], names, NEW_ID)).toContain(reason);
+});
+
+test.each<[string, (map: Record<string, any>) => unknown]>([
+  ["a recovery", (map) => (map["recovery"] = null)],
+  ["a recovery", (map) => delete map["recovery"].forced],
+  ["a recovery", (map) => (map["recovery"].term = "9")],
+  ["a recovery", (map) => (map["recovery"].emptied = [{ from: 5, to: 16_384 }])],
+  ["a recovery", (map) => (map["recovery"].version += 1)],
+  ["a recovery", (map) => delete map["coordinator"]],
+  ["shards", (map) => (map["shards"][0].replicas = [null])],
+  ["shards", (map) => delete map["metaReplicas"]],
+  ["shards", (map) => map["slotlessShards"].push(map["slotlessShards"][0])],
+  ["slots", (map) => (map["shards"][0].slots[0].from = 1)],
+  ["slots", (map) => (map["layout"] = [{ from: 0, to: 16_383, group: 9, epoch: 1 }])],
+  ["nodes", (map) => delete map["nodes"][0].addresses],
+])("a plan with %s that cannot be read is rejected (%#)", (part, spoil) => {
+  const map = JSON.parse(utf8(encodeMap(plan(survey(0)).map)));
+  spoil(map);
+  expect(() => decodeMap(utf8Bytes(JSON.stringify(map)), "the test")).toThrow(`has ${part} that cannot be read`);
+});
+
+test("the command repeats its order to freeze until the last leader has stepped down", () => {
+  const steps = recoverCluster({ reachable: NODES.slice(0, 1), lost: ["b", "c", "d", "e"], newId: NEW_ID });
+  const done: string[] = [];
+  for (let next = steps.next(); next.done !== true && !done.includes("APPLY"); next = steps.next()) {
+    const step = next.value;
+    done.push(step.kind === "send" ? (step.args[0] as string) : step.kind);
+    if (step.kind !== "send") step.result = true;
+    else if (step.args[0] === "FREEZE" && !done.includes("wait")) step.result = [{ refusal: QUORUM_NOT_LOST }];
+    else step.result = [{ text: utf8(encodeSurvey(survey(0))) }];
+  }
+  expect(done).toEqual(["SURVEY", "confirm", "FREEZE", "wait", "FREEZE", "SURVEY", "APPLY"]);
 });

@@ -1,7 +1,7 @@
 import { type ClusterId, type NodeId, utf8 } from "../../base/index.ts";
 import { type ClusterMap, encodeMap, membershipOf, type NodeInfo } from "../cluster/index.ts";
 import { newestMapOf, planRecovery, type RecoveryPlan } from "./plan.ts";
-import { decodeSurvey, type Freeze, type NodeSurvey, recoveriesOf } from "./survey.ts";
+import { decodeSurvey, type Freeze, type NodeSurvey, QUORUM_NOT_LOST, recoveriesOf } from "./survey.ts";
 
 type Peer = Pick<NodeInfo, "id" | "name">;
 type Answer = { readonly text: string } | { readonly refusal: string };
@@ -104,13 +104,25 @@ class Procedure {
     if (!(yield* confirm(shown))) return yield* this.#cancel(surveys, "declined");
     this.hasBegun = true;
     const freeze: Freeze = { number: recoveriesOf(shown.map), lost: shown.lost.map(({ id }) => id) };
-    yield* send(this.#nodes, ["FREEZE", JSON.stringify(freeze)]);
+    yield* this.#freeze(freeze);
     const frozen = yield* this.#await("to finish its writes", ({ state }) => state === "frozen");
     const plan = this.#plan(frozen, names);
     if (!isNeeded(plan)) return yield* this.#cancel(frozen, "unneeded");
     if (fatesOf(plan) !== fatesOf(shown) && !(yield* confirm(plan))) return yield* this.#cancel(frozen, "declined");
     yield* send(this.#nodes.slice(0, 1), ["APPLY", utf8(encodeMap(plan.map))]);
     return yield* this.#awaitEnd(freeze.number);
+  }
+
+  *#freeze(freeze: Freeze): Steps<void> {
+    for (;;) {
+      try {
+        yield* send(this.#nodes, ["FREEZE", JSON.stringify(freeze)]);
+        return;
+      } catch (error) {
+        if (!(error instanceof Failure && error.message.endsWith(QUORUM_NOT_LOST))) throw error;
+        yield* wait(error.message);
+      }
+    }
   }
 
   #plan(surveys: readonly NodeSurvey[], names: readonly string[]): RecoveryPlan {
@@ -155,9 +167,7 @@ class Procedure {
         if (!(error instanceof Failure)) throw error;
         reason = error.message;
       }
-      const step: RecoveryStep = { kind: "wait", reason };
-      yield step;
-      if (step.result !== true) throw new Failure(reason);
+      yield* wait(reason);
     }
   }
 }
@@ -175,6 +185,12 @@ function* send(to: readonly Peer[], args: readonly string[]): Steps<string[]> {
     if ("refusal" in answer) throw new Failure(`${to[at]?.name}: ${answer.refusal}`);
     return answer.text;
   });
+}
+
+function* wait(reason: string): Steps<void> {
+  const step: RecoveryStep = { kind: "wait", reason };
+  yield step;
+  if (step.result !== true) throw new Failure(reason);
 }
 
 function* confirm(plan: RecoveryPlan): Steps<boolean> {

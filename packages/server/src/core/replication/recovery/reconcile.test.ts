@@ -11,6 +11,7 @@ const range = (from: number, to: number, epoch = 1): OwnedRange => ({ from, to, 
 const shard = (owned: OwnedRange[], rest: Partial<ShardDescription> = {}): ShardDescription => ({
   finished: NO_BATCH,
   applied: NO_BATCH,
+  otherCommits: [],
   prepared: undefined,
   slots: { version: 1, owned, foreign: [] },
   released: [],
@@ -46,6 +47,15 @@ describe("a prepared handover", () => {
 
   test("is discarded if the source has gone on with the slots", () => {
     expect(batchesToCommit(shards(shard([range(0, 99)], { finished: BATCH }), destination), [])).toEqual([]);
+  });
+
+  test("is discarded if a stale destination has it, and the slots have gone to another shard since", () => {
+    const later = { term: 7, counter: 4 };
+    const emptied = shard([range(10, 99)], { finished: later, applied: later });
+    const owner = shard([range(0, 9, 2)], { finished: later, applied: later });
+    const nextOwner = shard([], { prepared: { id: later, releases: false, acquires: [range(0, 9, 2)] } });
+    expect(batchesToCommit(shards(emptied, destination, owner), [])).toEqual([]);
+    expect(batchesToCommit(shards(emptied, destination, nextOwner), [])).toEqual([3]);
   });
 
   test("is discarded despite its record if the destination has lost it", () => {

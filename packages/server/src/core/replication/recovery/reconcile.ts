@@ -17,19 +17,22 @@ const overlap = (one: SlotRange, other: SlotRange): boolean => one.from <= other
  * Returns the shards that must apply their prepared batch. All others discard theirs. `recorded` has the commit records that
  * have survived.
  *
- * A transaction is committed if it has a record, or if a shard has applied it. A handover changes no data, so the only
- * question is which copy is newer. The destination's is, unless the source has ended the batch and gone on with the slots.
+ * A transaction is committed if it has a record, or if a shard has applied it or was told of its commit. A handover changes
+ * no data, so the only question is which copy is newer. The destination's is, unless the slots have gone on without it:
+ * in the source, or in another destination.
  */
 export function batchesToCommit(shards: Descriptions, recorded: readonly BatchId[]): GroupId[] {
   const all = [...shards.values()];
-  const committed = [...recorded, ...all.map(({ applied }) => applied)];
-  const isAcquired = ({ id, acquires }: PreparedBatch): boolean =>
-    acquires.length > 0 &&
-    !all.some(
-      ({ finished, slots }) =>
-        compareBatchIds(finished, id) >= 0 &&
-        slots.owned.some((owned) => acquires.some((range) => overlap(owned, range) && owned.epoch < range.epoch)),
-    );
+  const committed = [...recorded, ...all.flatMap(({ applied, otherCommits }) => [applied, ...otherCommits])];
+  const isAcquired = ({ id, acquires }: PreparedBatch): boolean => {
+    // After a commit of this handover, any other shard could have these slots only with a higher epoch.
+    const refutes = (other: OwnedRange): boolean =>
+      acquires.some((range) => overlap(other, range) && other.epoch <= range.epoch);
+    const hasGoneOn = ({ finished, slots, prepared }: ShardDescription): boolean =>
+      (compareBatchIds(finished, id) >= 0 && slots.owned.some(refutes)) ||
+      (prepared !== undefined && compareBatchIds(prepared.id, id) > 0 && prepared.acquires.some(refutes));
+    return acquires.length > 0 && !all.some(hasGoneOn);
+  };
   const mustCommit = (batch: PreparedBatch): boolean => {
     if (batch.acquires.length > 0) return isAcquired(batch);
     if (!batch.releases) return committed.some((id) => isSame(id, batch.id));

@@ -38,6 +38,9 @@ export interface Freeze {
   readonly lost: readonly NodeId[];
 }
 
+/** A node's refusal to freeze. A leader that has just lost its quorum needs a moment to notice that. */
+export const QUORUM_NOT_LOST = "every group has a leader, so no quorum is lost";
+
 /** The number of recoveries that the cluster has begun. */
 export const recoveriesOf = ({ recovery }: ClusterMap): number => recovery?.number ?? 0;
 

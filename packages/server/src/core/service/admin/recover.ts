@@ -26,17 +26,19 @@ const STEP_BYTES_MAX = 16;
 
 const replyOf = (refusal: string | undefined): Reply => (refusal === undefined ? OK : err(refusal));
 
-function mapOf(bytes: Uint8Array): ClusterMap | undefined {
+function apply({ recovery }: NodeApi, bytes: Uint8Array): Reply {
+  let map: ClusterMap;
   try {
-    return decodeMap(bytes, "the command");
+    map = decodeMap(bytes, "the command");
   } catch (error) {
-    // JSON that lacks the lists of a map fails with a TypeError.
-    if (error instanceof SherdError || error instanceof TypeError) return undefined;
+    if (error instanceof SherdError) return err(`${error.detail} Use \`sherd cluster recover\`.`);
     throw error;
   }
+  return replyOf(recovery.apply(map));
 }
 
-function recover({ recovery }: NodeApi, [name, argument, ...rest]: readonly Uint8Array[]): Reply {
+function recover(node: NodeApi, [name, argument, ...rest]: readonly Uint8Array[]): Reply {
+  const { recovery } = node;
   const step = latin1((name as Uint8Array).subarray(0, STEP_BYTES_MAX)).toLowerCase();
   if (argument === undefined) {
     if (step === "survey") return bulk(encodeSurvey(recovery.survey()));
@@ -45,8 +47,7 @@ function recover({ recovery }: NodeApi, [name, argument, ...rest]: readonly Uint
   if (rest.length > 0) return USAGE;
   const freeze = step === "freeze" ? decodeFreeze(argument) : undefined;
   if (freeze !== undefined) return replyOf(recovery.freeze(freeze));
-  const map = step === "apply" ? mapOf(argument) : undefined;
-  return map === undefined ? USAGE : replyOf(recovery.apply(map));
+  return step === "apply" ? apply(node, argument) : USAGE;
 }
 
 /** The cluster map contains the users, and `+cluster` alone is a common rule for applications and for users that only read. */

@@ -121,7 +121,7 @@ export class ParticipantFeature implements ShardFeature<Operation>, CommandGuard
     return YES;
   }
 
-  finish({ upTo, committed }: Finish, place: number): Result {
+  finish({ upTo, committed, otherCommits = [] }: Finish, place: number): Result {
     const { context, limits, participant } = this.#state;
     const { held } = participant;
     if (held !== undefined && compareBatchIds(held.id, upTo) <= 0) {
@@ -135,6 +135,7 @@ export class ParticipantFeature implements ShardFeature<Operation>, CommandGuard
         context.reports.committed(changes);
         participant.applied = held.id;
         participant.appliedVersion = place;
+        participant.otherCommits = otherCommits;
       }
       participant.held = undefined;
     }

@@ -33,12 +33,13 @@ export class RecoveryFeature implements ShardFeature<"describe" | "reassign"> {
   describe(withLibraries: boolean): ShardDescription {
     const { ownership, participant } = this.#state;
     const { current } = this.#state.libraries;
-    const { finished, applied, held } = participant;
+    const { finished, applied, otherCommits, held } = participant;
     const changes = held?.prepared?.changes;
     const prepared = held &&
       changes && { id: held.id, releases: changes.release !== undefined, acquires: changes.acquisition?.slots ?? [] };
     const ofLibraries = { libraryVersion: current.version, libraries: withLibraries ? updateTo(current) : undefined };
-    return { finished, applied, prepared, slots: ownership.report, released: ownership.released, ...ofLibraries };
+    const ofSlots = { slots: ownership.report, released: ownership.released };
+    return { finished, applied, otherCommits, prepared, ...ofSlots, ...ofLibraries };
   }
 
   reassign({ finished, version, owned, libraries }: Reassignment): Reply | typeof NOT_RESIDENT {

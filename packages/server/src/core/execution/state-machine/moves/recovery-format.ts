@@ -38,6 +38,8 @@ export interface ShardDescription {
   /** The last batch that has ended here, and the last one that was applied. */
   readonly finished: BatchId;
   readonly applied: BatchId;
+  /** Further batches that the shard knows to be committed (see `Finish`). */
+  readonly otherCommits: readonly BatchId[];
   readonly prepared: PreparedBatch | undefined;
   readonly slots: SlotReport;
   /** The slots that the shard has given away, and still has all rows of. */
@@ -60,9 +62,10 @@ const readPrepared = (input: ByteReader): PreparedBatch => ({
 });
 
 export const SHARD_DESCRIPTION_CODEC: Codec<ShardDescription> = codec<ShardDescription>(
-  (out, { finished, applied, prepared, slots, released, libraryVersion, libraries }) => {
+  (out, { finished, applied, otherCommits, prepared, slots, released, libraryVersion, libraries }) => {
     writeBatchId(out, finished);
     writeBatchId(out, applied);
+    writeList(out, otherCommits, writeBatchId);
     writeOptional(out, prepared, writePrepared);
     writeSlotReport(out, slots);
     writeList(out, released, writeOwnedRange);
@@ -72,6 +75,7 @@ export const SHARD_DESCRIPTION_CODEC: Codec<ShardDescription> = codec<ShardDescr
   (input) => ({
     finished: readBatchId(input),
     applied: readBatchId(input),
+    otherCommits: readList(input, readBatchId),
     prepared: readOptional(input, readPrepared),
     slots: readSlotReport(input),
     released: readList(input, readOwnedRange),

@@ -30,6 +30,7 @@ import {
   type Codec,
   codec,
   readBatchId,
+  readBatchIdsToEnd,
   readDatabase,
   readFlag,
   readList,
@@ -219,14 +220,23 @@ export interface Finish {
   readonly upTo: BatchId;
   /** The last committed batch in which the shard took part. */
   readonly committed: BatchId;
+  /**
+   * Other committed batches that some shard may not have applied. A shard remembers only the last batch that it has
+   * applied, so it keeps these with it. A recovery needs them if the commit records are lost.
+   */
+  readonly otherCommits?: readonly BatchId[];
 }
 
 export const FINISH_CODEC: Codec<Finish> = codec<Finish>(
-  (out, { upTo, committed }) => {
+  (out, { upTo, committed, otherCommits = [] }) => {
     writeBatchId(out, upTo);
     writeBatchId(out, committed);
+    for (const batch of otherCommits) writeBatchId(out, batch);
   },
-  (input) => ({ upTo: readBatchId(input), committed: readBatchId(input) }),
+  (input) => {
+    const finish = { upTo: readBatchId(input), committed: readBatchId(input) };
+    return input.remaining === 0 ? finish : { ...finish, otherCommits: readBatchIdsToEnd(input) };
+  },
 );
 
 export interface FinishReply {

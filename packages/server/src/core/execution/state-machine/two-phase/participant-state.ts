@@ -1,7 +1,7 @@
 import { ByteReader, ByteWriter, concatBytes } from "../../../base/index.ts";
 import type { Keyspace } from "../../../storage/store/index.ts";
 import type { HeldBatch } from "./held-batch.ts";
-import { type BatchId, compareBatchIds, NO_BATCH, readBatchId, writeBatchId } from "./wire.ts";
+import { type BatchId, compareBatchIds, NO_BATCH, readBatchId, readBatchIdsToEnd, writeBatchId } from "./wire.ts";
 
 const ROW = "batch";
 /** The held batch is stored in rows of this size, named `batch:0`, `batch:1` and so on. */
@@ -16,6 +16,8 @@ export class ParticipantState {
   /** The last batch that was applied, and the version of its rows. */
   applied: BatchId = NO_BATCH;
   appliedVersion = 0;
+  /** The `otherCommits` of the `finish` that applied it. */
+  otherCommits: readonly BatchId[] = [];
   held: HeldBatch | undefined;
   isDirty = false;
   #storedChunks = 0;
@@ -29,6 +31,7 @@ export class ParticipantState {
     this.appliedVersion = input.u64();
     const heldId = readBatchId(input);
     this.#storedChunks = input.u32();
+    this.otherCommits = readBatchIdsToEnd(input);
     if (compareBatchIds(heldId, NO_BATCH) === 0) return;
     const chunks = Array.from({ length: this.#storedChunks }, (_, at) => keyspace.system(chunkRow(at)) as Uint8Array);
     this.held = createBatch(heldId);
@@ -51,6 +54,7 @@ export class ParticipantState {
     out.u64(this.appliedVersion);
     writeBatchId(out, this.held?.id ?? NO_BATCH);
     out.u32(chunks);
+    for (const batch of this.otherCommits) writeBatchId(out, batch);
     put(ROW, out.copy());
   }
 }

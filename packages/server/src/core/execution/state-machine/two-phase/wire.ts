@@ -70,6 +70,13 @@ export function readList<Item>(input: ByteReader, read: (input: ByteReader) => I
   return items;
 }
 
+/** Reads a list that ends the input, and so needs no count. */
+export function readBatchIdsToEnd(input: ByteReader): BatchId[] {
+  const batches: BatchId[] = [];
+  while (input.remaining > 0) batches.push(readBatchId(input));
+  return batches;
+}
+
 export const writeFlag = (out: ByteWriter, flag: boolean): void => out.u8(flag ? 1 : 0);
 export const readFlag = (input: ByteReader): boolean => input.u8() === 1;
 
