@@ -182,6 +182,23 @@ describe.each(REDIS_PROGRAMS)("%s", (program) => {
     expect(await contentsOf(port, DATABASES)).toEqual(expected);
   });
 
+  test("the times of consumers are kept by MIGRATE and by an export", async () => {
+    const other = await startRedis(program);
+    const isRedis70 = /redis_version:7\.0\./.test((await ask(other.connection, "INFO server")) as string);
+    const lines = ["XADD s 1-1 f v", "XGROUP CREATE s g 0", "XREADGROUP GROUP g busy STREAMS s >"];
+    for (const line of [...lines, "XGROUP CREATECONSUMER s g idle"]) await ask(node, line);
+    const timesAt = async (connection: RespConnection) => {
+      const info = JSON.stringify(await ask(connection, "XINFO STREAM s FULL"));
+      return info.match(isRedis70 ? /"seen-time",\d+/g : /"(seen|active)-time",-?\d+/g);
+    };
+    const expected = await timesAt(node);
+    expect(expected).toHaveLength(isRedis70 ? 2 : 4);
+    expect(await ask(node, `MIGRATE 127.0.0.1 ${other.port} s 0 60000 COPY`)).toBe("OK");
+    expect(await timesAt(other.connection)).toEqual(expected);
+    await succeeds("export", join(directory, "out.rdb"), "--rdb-target", isRedis70 ? "any" : vendor);
+    expect(await timesAt((await loading(program, "out.rdb")).connection)).toEqual(expected);
+  });
+
   test("MIGRATE moves keys there and back", async () => {
     const other = await startRedis(program);
     await fill(other.connection);

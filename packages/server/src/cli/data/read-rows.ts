@@ -128,7 +128,7 @@ async function pagedValueOf(kind: RowKind, walk: ValueWalk, timeMs: number): Pro
         addElements(value, collection, elements, timeMs);
     });
   }
-  if (kind === RowKind.stream) return filled("stream", (value) => readStoredStream(walk, (step) => value.add(step)));
+  if (kind === RowKind.stream) return filled("stream", (value) => readStoredStream(walk, value));
   if (kind !== RowKind.pagedString) throw new Unreadable(`its row has the unknown kind ${kind}`);
   if (pagedStringLength(walk.head) > VALUE_BYTES_MAX) {
     return filled("string", async (value) => {

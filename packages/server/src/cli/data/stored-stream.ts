@@ -2,13 +2,14 @@ import type { RespValue } from "@sherd/client";
 import { stored } from "../../core/execution/commands/index.ts";
 import { bufferOf, bytesOf, type Fields, textOf } from "./replies.ts";
 import { compareIds, type Entry, type Pending, stepsOf } from "./stream-steps.ts";
-import { ChunkedValue, type Item } from "./value.ts";
+import { ChunkedValue, type ConsumerTimes } from "./value.ts";
 import type { ValueWalk } from "./value-walk.ts";
 
 interface StoredGroup {
   readonly name: Uint8Array;
   readonly info: Fields;
   readonly consumers: Map<number, Uint8Array>;
+  readonly times: Map<string, ConsumerTimes>;
   /** For each pending entry: its id, consumer, delivery time and delivery count. */
   readonly pending: ChunkedValue;
 }
@@ -18,8 +19,8 @@ function idText(id: Uint8Array): string {
   return `${bytes.readBigUInt64BE(0)}-${bytes.readBigUInt64BE(8)}`;
 }
 
-/** Gives the steps that rebuild a stored stream. */
-export async function readStoredStream(walk: ValueWalk, add: (step: Item) => void): Promise<void> {
+/** Adds the steps that rebuild a stored stream to an empty value. */
+export async function readStoredStream(walk: ValueWalk, stream: ChunkedValue): Promise<void> {
   const groups = new Map<number, StoredGroup>();
   try {
     for await (const elements of walk.elements(1, true))
@@ -41,7 +42,8 @@ export async function readStoredStream(walk: ValueWalk, add: (step: Item) => voi
       entries: entriesOf(walk),
       pending: merged(all),
     };
-    await stepsOf(source, add);
+    await stepsOf(source, (step) => stream.add(step));
+    stream.consumerTimes = new Map(all.map(({ name, times }) => [textOf(name), times]));
   } finally {
     for (const { pending } of groups.values()) pending.dispose();
   }
@@ -56,12 +58,20 @@ function addRecord(groups: Map<number, StoredGroup>, record: stored.GroupRecord 
       ["last-delivered-id", idText(lastId)],
       ["entries-read", read],
     ]);
-    groups.set(record.group, { name, info, consumers: new Map(), pending: new ChunkedValue("stream") });
+    groups.set(record.group, {
+      name,
+      info,
+      consumers: new Map(),
+      times: new Map(),
+      pending: new ChunkedValue("stream"),
+    });
     return;
   }
-  const { consumers, pending } = groups.get(record.group) as StoredGroup;
-  if (record.kind === "consumer") consumers.set(record.consumer, record.name);
-  else {
+  const { consumers, times, pending } = groups.get(record.group) as StoredGroup;
+  if (record.kind === "consumer") {
+    consumers.set(record.consumer, record.name);
+    times.set(textOf(record.name), { seenMs: record.seenMs, activeMs: record.activeMs });
+  } else {
     const consumer = consumers.get(record.consumer) as Uint8Array;
     pending.add([idText(record.id), consumer, String(record.deliveredMs), String(record.deliveries)].map(bytesOf));
   }

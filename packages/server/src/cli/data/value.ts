@@ -40,12 +40,23 @@ export const isFieldExpired = (field: Item, nowMs: number): boolean =>
 
 export const bytesOfItem = (item: Item): number => item.reduce((sum, { length }) => sum + length, 0);
 
+/** When a consumer has last tried to read, and when it has last received an entry. 0 means never. */
+export interface ConsumerTimes {
+  readonly seenMs: number;
+  readonly activeMs: number;
+}
+
 /**
  * A collection, or a string that is too long for one command. Its first chunks are in memory and the others in a
  * temporary file, so it takes bounded memory whatever its size. Its last owner must call `dispose`.
  */
 export class ChunkedValue {
   readonly type: ValueType;
+  /**
+   * The times of a stream's consumers, by the names of the group and the consumer, if the source tells them. They are not
+   * among the steps, because no command can set them. Only RDB can hold them.
+   */
+  consumerTimes: ReadonlyMap<string, ReadonlyMap<string, ConsumerTimes>> | undefined;
   #bytes = 0;
   #cost = 0;
   #widestItem = 0;

@@ -61,21 +61,23 @@ class GroupBuilder implements StreamGroup {
   readonly consumers: StreamConsumer[] = [];
   readonly pending: PendingEntry[] = [];
   readonly #indexes: Map<string, number> = new Map();
-  readonly #nowMs: number;
+  readonly #timesOf: (consumer: string) => Omit<StreamConsumer, "name">;
 
-  constructor(step: Item, nowMs: number) {
+  /** A consumer whose times are not known counts as seen now. */
+  constructor(step: Item, { consumerTimes }: ChunkedValue, nowMs: number) {
     this.name = step[2] as Uint8Array;
     this.lastId = idOf(textOf(step[3]));
     const read = Number(optionOf(step, 4, "entriesread"));
     this.entriesRead = read >= 0 ? read : undefined;
-    this.#nowMs = nowMs;
+    const times = consumerTimes?.get(textOf(this.name));
+    this.#timesOf = (consumer) => times?.get(consumer) ?? { seenMs: nowMs, activeMs: nowMs };
   }
 
-  /** Returns the index of a consumer, and adds it if it is new. A record does not say when it was last seen. */
+  /** Returns the index of a consumer, and adds it if it is new. */
   consumer(name: Uint8Array): number {
-    const index =
-      this.#indexes.get(textOf(name)) ?? this.consumers.push({ name, seenMs: this.#nowMs, activeMs: 0 }) - 1;
-    this.#indexes.set(textOf(name), index);
+    const text = textOf(name);
+    const index = this.#indexes.get(text) ?? this.consumers.push({ ...this.#timesOf(text), name }) - 1;
+    this.#indexes.set(text, index);
     return index;
   }
 
@@ -105,7 +107,7 @@ function stateOf(stream: ChunkedValue, nowMs: number): StreamState {
     else if (name === "deleted")
       for (let at = 2; at < step.length; at += 4) group(step[at]).claim(step[1], step.slice(at + 1, at + 4));
     else if (name === "xgroup" && textOf(step[1]) === "create")
-      groups.set(textOf(step[2]), new GroupBuilder(step, nowMs));
+      groups.set(textOf(step[2]), new GroupBuilder(step, stream, nowMs));
     else if (name === "xgroup") group(step[2]).consumer(step[3] as Uint8Array);
   }
   return {

@@ -99,6 +99,8 @@ export class ValueCollector implements ValueVisitor {
 /** RDB has the groups after the entries, and a record has them before and among the entries. */
 async function streamValue(entries: ChunkedValue, state: StreamState): Promise<Value> {
   const value = new ChunkedValue("stream");
+  const timesOf = ({ consumers }: StreamGroup) => new Map(consumers.map((one) => [textOf(one.name), one]));
+  value.consumerTimes = new Map(state.groups.map((group) => [textOf(group.name), timesOf(group)]));
   const groups = new Map(state.groups.map((group) => [fieldsOfGroup(group), group]));
   const info: Fields = new Map([
     ["last-generated-id", idText(state.lastId)],

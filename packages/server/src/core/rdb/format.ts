@@ -3,11 +3,20 @@
 /** Redis and Valkey share the format up to version 11. After that, some numbers mean different things. */
 export type Vendor = "redis" | "valkey";
 
+/**
+ * Which servers must load a file or a payload. `any` is for Redis 7.0 and newer and for every Valkey, and cannot hold the
+ * TTLs of hash fields or the active times of consumers. `redis` is for Redis 7.4 and newer, and `valkey` for Valkey 9 and newer.
+ */
+export type RdbTarget = "any" | Vendor;
+export const RDB_TARGETS: readonly RdbTarget[] = ["any", "redis", "valkey"];
+
 export const Version = {
   /** Redis 5 and 6. */
   redis5: 9,
   /** Redis 7.0, which added functions and the counters of streams. Every release of Valkey reads it too. */
   redis7: 10,
+  /** Redis 7.2 and Valkey before 9, which added the active times of consumers. */
+  activeTimes: 11,
   /** Redis 7.4, which added the TTLs of hash fields. */
   redisFieldTtls: 12,
   /** Redis 8.10, the newest that is known here. */

@@ -2,7 +2,7 @@
  * rdb: the serialization format of Redis and Valkey, for files and for the payloads of DUMP and FUNCTION DUMP.
  *
  * It reads every encoding of Redis 2 to 8 and of Valkey, and writes one encoding for each type. A decoder is a
- * coroutine that yields when it needs input, so the same code reads a payload at once and a file as a stream.
+ * coroutine that yields when it needs input, so the same code reads a payload in time slices and a file as a stream.
  *
  * Invariants
  * - Any input is either decoded or rejected with `InvalidRdb`. The memory in use does not grow with a value's size,
@@ -12,8 +12,8 @@
  *
  * It does not: know about rows or commands, or do I/O.
  */
-export { InvalidRdb, Type as RdbType, type Vendor } from "./format.ts";
-export { type Decoding, RdbInput } from "./input.ts";
+export { InvalidRdb, RDB_TARGETS, type RdbTarget, Type as RdbType, type Vendor } from "./format.ts";
+export { type Decoding, RdbInput, withoutPause } from "./input.ts";
 export { LZF_RATIO_MAX } from "./lzf.ts";
 export {
   decodeFunctions,
@@ -21,6 +21,7 @@ export {
   encodeFunctions,
   encodeValue,
   openPayload,
+  openPayloadInSteps,
   type Payload,
   payloadTypeOf,
 } from "./payload.ts";
@@ -28,4 +29,4 @@ export { PlainPayloadWriter, sizeOfPlainPayload } from "./plain-payload.ts";
 export { type FileVisitor, isRdb, type KeyHeader, MAGIC_BYTES, readFile } from "./read-file.ts";
 export { valueTypeOf } from "./read-value.ts";
 export * from "./value.ts";
-export { RDB_TARGETS, RdbFileWriter, type RdbTarget } from "./write-file.ts";
+export { RdbFileWriter } from "./write-file.ts";

@@ -4,7 +4,10 @@ import { invalid, Prefix } from "./format.ts";
 import { digitsOf, signedAt, u32BigEndianAt } from "./integers.ts";
 import { LZF_RATIO_MAX, LzfDecoder, MATCH_MAX, WINDOW_BYTES } from "./lzf.ts";
 
-/** A decoder, as a coroutine. It yields when it needs more input, and the caller resumes it after `push` or `end`. */
+/**
+ * A decoder, as a coroutine. It yields when it needs more input, and the caller resumes it after `push` or `end`. It also
+ * yields after each step, if its input has `stepBytes`.
+ */
 export type Decoding<T> = Generator<void, T, void>;
 
 /** A string value that is longer than this is decoded in pieces of about this size. */
@@ -29,10 +32,18 @@ export class RdbInput {
   /** Covers the input before `#bytes`. */
   readonly #crc = new Crc64();
   readonly #onExpand: (bytes: number) => void;
+  readonly #stepBytes: number;
+  /** The offset at which the current step ends. */
+  #stepEnd: number;
 
-  /** `onExpand` is called with the size of each compressed string before that is decompressed, and may throw. */
-  constructor(onExpand: (bytes: number) => void = () => {}) {
+  /**
+   * `onExpand` is called with the size of each compressed string before that is decompressed, and may throw. A decoder
+   * yields between two strings once it has used `stepBytes` of input, so that its caller can do other work.
+   */
+  constructor(onExpand: (bytes: number) => void = () => {}, stepBytes: number = Number.POSITIVE_INFINITY) {
     this.#onExpand = onExpand;
+    this.#stepBytes = stepBytes;
+    this.#stepEnd = stepBytes;
   }
 
   /** The number of bytes that have been decoded. */
@@ -53,7 +64,7 @@ export class RdbInput {
     this.#bytes = this.#bytes.length === 0 ? plain : concatBytes([this.#bytes, plain]);
   }
 
-  /** No more input will come. From now on, a decoder throws instead of yielding. */
+  /** No more input will come. From now on, a decoder throws instead of waiting for it. */
   end(): void {
     this.#hasEnded = true;
   }
@@ -77,6 +88,13 @@ export class RdbInput {
     return this.#hasEnded ? invalid("the data ends too early") : true;
   }
 
+  /** Returns true, and begins the next step, if the current one is over. */
+  #endsStep(): boolean {
+    if (this.offset < this.#stepEnd) return false;
+    this.#stepEnd = this.offset + this.#stepBytes;
+    return true;
+  }
+
   /** Returns the offset of the skipped bytes. */
   #skip(count: number): number {
     this.#at += count;
@@ -93,6 +111,7 @@ export class RdbInput {
   }
 
   *bytes(count: number): Decoding<Uint8Array> {
+    if (this.#endsStep()) yield;
     if (!this.#lacks(count)) return this.#take(count);
     const whole = new Uint8Array(count);
     for (let filled = 0; filled < count; ) {
@@ -147,12 +166,15 @@ export class RdbInput {
     return (BigInt(u32BigEndianAt(bytes, at + 1)) << 32n) | BigInt(u32BigEndianAt(bytes, at + 5));
   }
 
-  /** Reads a string in any of its encodings. */
-  *string(): Decoding<Uint8Array> {
+  /** Reads a string in any of its encodings. A longer one than `lengthMax` is invalid, and is not decompressed. */
+  *string(lengthMax: number = STRING_BYTES_MAX): Decoding<Uint8Array> {
+    if (this.#endsStep()) yield;
     const short = this.#shortString();
     if (short !== undefined) return short;
     const header = yield* this.#stringHeader();
-    return header instanceof Uint8Array ? header : yield* this.#stringBody(header);
+    if (header instanceof Uint8Array) return header;
+    if (header.length > lengthMax) invalid(`an element has ${header.length} bytes, and the limit is ${lengthMax}`);
+    return yield* this.#stringBody(header);
   }
 
   /** Works like `string` for a string of any length, and takes bounded memory. */
@@ -195,7 +217,6 @@ export class RdbInput {
   }
 
   *#stringBody({ length, packedLength }: StringHeader): Decoding<Uint8Array> {
-    if (length > STRING_BYTES_MAX) invalid(`an element has ${length} bytes, and the limit is ${STRING_BYTES_MAX}`);
     if (packedLength === undefined) return yield* this.bytes(length);
     const packed = yield* this.bytes(packedLength);
     const decoder = new LzfDecoder(new Uint8Array(length));
@@ -219,6 +240,7 @@ export class RdbInput {
         window = Math.min(WINDOW_BYTES, decoder.length);
         decoder.output.copyWithin(0, decoder.length - window, decoder.length);
         decoder.length = window;
+        if (this.#endsStep()) yield;
       } else if (this.#start + to === end) invalid(WRONG_LENGTH);
       else if (this.#lacks(to - this.#at + 1)) yield;
     }
@@ -228,15 +250,26 @@ export class RdbInput {
 
 const WRONG_LENGTH = "a compressed string does not have the length that it says";
 
-/** Runs a decoder on input that is complete. The decoder must use all of it. */
-export function decodeAll<T>(
+/** A payload is checked and decoded in steps of about this much input. */
+export const STEP_BYTES: number = 16 * 1024;
+
+/** Runs a decoder on input that is complete, and yields after each step. The decoder must use all of the input. */
+export function* decodeAll<T>(
   bytes: Uint8Array,
   decoder: (input: RdbInput) => Decoding<T>,
   onExpand?: (bytes: number) => void,
-): T {
-  const input = new RdbInput(onExpand);
+): Decoding<T> {
+  const input = new RdbInput(onExpand, STEP_BYTES);
   input.push(bytes);
   input.end();
-  const result = decoder(input).next().value as T;
+  const result = yield* decoder(input);
   return input.offset === bytes.length ? result : invalid("bytes follow the end of the data");
+}
+
+/** Runs all steps of a decoder whose input is complete. */
+export function withoutPause<T>(steps: Decoding<T>): T {
+  for (;;) {
+    const step = steps.next();
+    if (step.done === true) return step.value;
+  }
 }

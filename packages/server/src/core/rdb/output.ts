@@ -32,6 +32,12 @@ export class RdbOutput extends ByteWriter {
     this.#u32BigEndian(Number(BigInt.asUintN(32, BigInt(value))));
   }
 
+  /** Writes -1 in eight bytes, which stands for a time that is not set. */
+  minusOne(): void {
+    this.u32(0xffffffff);
+    this.u32(0xffffffff);
+  }
+
   #u32BigEndian(word: number): void {
     const at = this.skip(4);
     putU32BigEndian(this.raw, at, word);

@@ -1,7 +1,7 @@
 import { bytesEqual, u16At } from "../base/index.ts";
 import { CHECKSUM_BYTES, Crc64 } from "./crc64.ts";
-import { invalid, Opcode, Type, type Vendor, Version, vendorOf } from "./format.ts";
-import { decodeAll } from "./input.ts";
+import { invalid, Opcode, type RdbTarget, Type, type Vendor, Version, vendorOf } from "./format.ts";
+import { type Decoding, decodeAll, STEP_BYTES, withoutPause } from "./input.ts";
 import { RdbOutput } from "./output.ts";
 import { readValue, valueTypeOf } from "./read-value.ts";
 import type { ValueSource, ValueType, ValueVisitor } from "./value.ts";
@@ -20,14 +20,38 @@ export interface Payload {
  * Returns undefined if the version is unknown or the checksum is wrong. With `mayLackChecksum`, a checksum of zeros is
  * accepted, which a master may send to its replicas.
  */
-export function openPayload(bytes: Uint8Array, mayLackChecksum = false): Payload | undefined {
-  if (bytes.length < FOOTER_BYTES) return undefined;
-  const vendor = vendorOf(u16At(bytes, bytes.length - FOOTER_BYTES));
-  const stored = bytes.subarray(-CHECKSUM_BYTES);
-  const isIntact =
-    (mayLackChecksum && stored.every((byte) => byte === 0)) ||
-    bytesEqual(stored, new Crc64().update(bytes.subarray(0, -CHECKSUM_BYTES)).digest());
-  return vendor !== undefined && isIntact ? { body: bytes.subarray(0, -FOOTER_BYTES), vendor } : undefined;
+export const openPayload = (bytes: Uint8Array, mayLackChecksum = false): Payload | undefined =>
+  withoutPause(openPayloadInSteps(bytes, () => {}, mayLackChecksum));
+
+/** Works like `openPayload`, and yields between steps. `onStep` is called with the size of each, and may throw. */
+export function* openPayloadInSteps(
+  bytes: Uint8Array,
+  onStep: (bytes: number) => void,
+  mayLackChecksum = false,
+): Decoding<Payload | undefined> {
+  const vendor = bytes.length < FOOTER_BYTES ? undefined : vendorOfPayload(bytes);
+  if (vendor === undefined) return undefined;
+  const payload = { body: bytes.subarray(0, -FOOTER_BYTES), vendor };
+  const end = bytes.length - CHECKSUM_BYTES;
+  const stored = bytes.subarray(end);
+  if (mayLackChecksum && stored.every((byte) => byte === 0)) return payload;
+  const crc = new Crc64();
+  for (let at = 0; at < end; at += STEP_BYTES) {
+    if (at > 0) yield;
+    const part = bytes.subarray(at, Math.min(at + STEP_BYTES, end));
+    onStep(part.length);
+    crc.update(part);
+  }
+  return bytesEqual(stored, crc.digest()) ? payload : undefined;
+}
+
+/**
+ * Migration tools put an old version under whatever they have read, so that every server accepts it. Type 22 is then
+ * that of Valkey, because no release of Redis writes this type.
+ */
+function vendorOfPayload(bytes: Uint8Array): Vendor | undefined {
+  const version = u16At(bytes, bytes.length - FOOTER_BYTES);
+  return bytes[0] === Type.hashWithAbsoluteTtls && version < Version.redisFieldTtls ? "valkey" : vendorOf(version);
 }
 
 /** Appends the footer to the body in `out`, and returns the payload. */
@@ -38,11 +62,11 @@ export function sealPayload(out: RdbOutput, version: number): Uint8Array {
 }
 
 /** Encodes a value as DUMP does. `onProgress` is called with the size so far after each element, and may throw. */
-export function encodeValue(value: ValueSource, vendor: Vendor, onProgress?: (bytes: number) => void): Uint8Array {
+export function encodeValue(value: ValueSource, target: RdbTarget, onProgress?: (bytes: number) => void): Uint8Array {
   const out = new RdbOutput();
-  out.u8(encodingOf(value, vendor));
-  for (const _ of writeValue(out, value, vendor)) onProgress?.(out.length);
-  return sealPayload(out, versionOf(value, vendor));
+  out.u8(encodingOf(value, target));
+  for (const _ of writeValue(out, value, target)) onProgress?.(out.length);
+  return sealPayload(out, versionOf(value, target));
 }
 
 /** The type of the value in a payload of DUMP. Throws InvalidRdb if it is not supported. */
@@ -55,11 +79,15 @@ export function payloadTypeOf({ body, vendor }: Payload): ValueType {
   );
 }
 
-/** Decodes a payload of DUMP. Throws InvalidRdb. For `onExpand`, see `RdbInput`. */
-export function decodeValue(payload: Payload, visitor: ValueVisitor, onExpand?: (bytes: number) => void): void {
+/** Decodes a payload of DUMP, and yields between steps. Throws InvalidRdb. For `onExpand`, see `RdbInput`. */
+export function decodeValue(
+  payload: Payload,
+  visitor: ValueVisitor,
+  onExpand?: (bytes: number) => void,
+): Decoding<void> {
   payloadTypeOf(payload);
   const { body } = payload;
-  decodeAll(body.subarray(1), (input) => readValue(input, body[0] as number, payload, visitor), onExpand);
+  return decodeAll(body.subarray(1), (input) => readValue(input, body[0] as number, payload, visitor), onExpand);
 }
 
 /** Encodes the source texts of libraries as FUNCTION DUMP does. */
@@ -79,7 +107,7 @@ export function decodeFunctions({ body }: Payload, bytesMax: number): Uint8Array
   const mustFit = (more: number): void => {
     if (bytes + more > bytesMax) invalid(`the libraries exceed ${bytesMax} bytes`);
   };
-  decodeAll(
+  const steps = decodeAll(
     body,
     function* (input) {
       while (input.offset < body.length) {
@@ -93,5 +121,6 @@ export function decodeFunctions({ body }: Payload, bytesMax: number): Uint8Array
     },
     mustFit,
   );
+  withoutPause(steps);
   return codes;
 }

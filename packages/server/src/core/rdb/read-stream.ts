@@ -1,4 +1,4 @@
-import { bytesEqual, compareBytes, EMPTY_BYTES } from "../base/index.ts";
+import { bytesEqual, compareBytes, EMPTY_BYTES, VALUE_BYTES_MAX } from "../base/index.ts";
 import { EntryFlag, invalid, Type } from "./format.ts";
 import type { Decoding, RdbInput } from "./input.ts";
 import { ListpackReader } from "./listpack.ts";
@@ -20,6 +20,8 @@ const ID_BYTES = 16;
 export const GROUP_RECORDS_MAX = 5_000_000;
 /** The fields of one entry, which are held in memory too. No command can add an entry with more. */
 const ENTRY_FIELDS_MAX = 550_000;
+/** No command can create a group or a consumer with a longer name. */
+const NAME_BYTES_MAX: number = VALUE_BYTES_MAX;
 const NO_OWNER = -1;
 
 type Unowned = Omit<PendingEntry, "consumer"> & { consumer: number };
@@ -105,7 +107,7 @@ export class StreamReader {
 
   *#group(streamLastId: StreamId): Decoding<StreamGroup> {
     const input = this.#input;
-    const name = (yield* input.string()).slice();
+    const name = (yield* input.string(NAME_BYTES_MAX)).slice();
     const lastId = yield* this.#id();
     // The counter is -1 if it is unknown. Old files have none, and it is known if the group has read everything.
     const estimate = lastId === streamLastId ? this.#length : Number.NaN;
@@ -129,7 +131,7 @@ export class StreamReader {
   }
 
   *#consumer(): Decoding<StreamConsumer> {
-    const name = (yield* this.#input.string()).slice();
+    const name = (yield* this.#input.string(NAME_BYTES_MAX)).slice();
     const seenMs = toSafe(yield* this.#input.signed(8));
     const activeMs = this.#type >= Type.streamWithActiveTimes ? toSafe(yield* this.#input.signed(8)) : seenMs;
     return { name, seenMs, activeMs };
@@ -183,7 +185,6 @@ function findPending(pending: readonly Unowned[], id: StreamId): Unowned | undef
   return pending[low]?.id === id ? pending[low] : undefined;
 }
 
-/** Compares the names as bytes, because one may be longer than the longest string of JavaScript. */
 function mustDiffer(items: readonly { readonly name: Uint8Array }[], what: string): void {
   const names = items.map(({ name }) => name).sort(compareBytes);
   if (names.some((name, at) => at > 0 && bytesEqual(name, names[at - 1] as Uint8Array)))

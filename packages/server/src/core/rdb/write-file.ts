@@ -1,17 +1,10 @@
 import { assert, latin1Bytes } from "../base/index.ts";
 import { Crc64 } from "./crc64.ts";
-import { Opcode, type Vendor } from "./format.ts";
+import { Opcode, type RdbTarget } from "./format.ts";
 import { RdbOutput } from "./output.ts";
 import type { KeyHeader } from "./read-file.ts";
 import type { ValueSource } from "./value.ts";
 import { encodingOf, hasFieldTtls, writeValue } from "./write-value.ts";
-
-/**
- * Which servers must load a file. `any` is for Redis 7.0 and newer and for every Valkey, and cannot hold the TTLs of
- * hash fields. `redis` is for Redis 7.4 and newer, and `valkey` for Valkey 9 and newer.
- */
-export type RdbTarget = "any" | Vendor;
-export const RDB_TARGETS: readonly RdbTarget[] = ["any", "redis", "valkey"];
 
 const MAGICS: Readonly<Record<RdbTarget, string>> = { any: "REDIS0010", redis: "REDIS0012", valkey: "VALKEY080" };
 
@@ -58,7 +51,6 @@ export class RdbFileWriter {
   key({ database, key, expiresAtMs }: KeyHeader, value: ValueSource): Generator<void> {
     assert(this.canHold(value), "the TTLs of fields are never dropped");
     const out = this.#out;
-    const vendor = this.#target === "valkey" ? "valkey" : "redis";
     if (database !== this.#database) {
       out.u8(Opcode.database);
       out.count(database);
@@ -68,9 +60,9 @@ export class RdbFileWriter {
       out.u8(Opcode.expiryMs);
       out.u64(expiresAtMs);
     }
-    out.u8(encodingOf(value, vendor));
+    out.u8(encodingOf(value, this.#target));
     out.string(key);
-    return writeValue(out, value, vendor);
+    return writeValue(out, value, this.#target);
   }
 
   /** Returns the rest of the file, with its checksum. */

@@ -18,11 +18,12 @@ const NODE_BYTES_MAX = 4096;
 /** How RDB stores -1, which means that a group's counter is unknown. */
 const UNKNOWN = 2n ** 64n - 1n;
 
-/** Writes the type `streamWithCounters`, and yields after each node and each pending entry. */
+/** Writes the type `streamWithCounters` or `streamWithActiveTimes`, and yields after each node and each pending entry. */
 export function* writeStream(
   out: RdbOutput,
   entries: () => Iterable<StreamEntry>,
   state: StreamState,
+  withActiveTimes: boolean,
 ): Generator<void> {
   let [nodes, length] = [0, 0];
   let firstId: StreamId | undefined;
@@ -41,7 +42,7 @@ export function* writeStream(
   for (const id of [state.lastId, firstId ?? 0n, state.maxDeletedId]) writeId(out, id);
   out.count(Math.max(state.entriesAdded, length));
   out.count(state.groups.length);
-  for (const group of state.groups) yield* writeGroup(out, group);
+  for (const group of state.groups) yield* writeGroup(out, group, withActiveTimes);
 }
 
 function* nodesOf(entries: Iterable<StreamEntry>): Generator<StreamEntry[]> {
@@ -84,7 +85,8 @@ function writeId(out: RdbOutput, id: StreamId): void {
   out.count(sequenceOf(id));
 }
 
-function* writeGroup(out: RdbOutput, { name, lastId, entriesRead, consumers, pending }: StreamGroup): Generator<void> {
+function* writeGroup(out: RdbOutput, group: StreamGroup, withActiveTimes: boolean): Generator<void> {
+  const { name, lastId, entriesRead, consumers, pending } = group;
   out.string(name);
   writeId(out, lastId);
   out.count(entriesRead ?? UNKNOWN);
@@ -102,6 +104,8 @@ function* writeGroup(out: RdbOutput, { name, lastId, entriesRead, consumers, pen
     const ids = owned[at] as StreamId[];
     out.string(consumer.name);
     out.u64(consumer.seenMs);
+    if (withActiveTimes && consumer.activeMs === 0) out.minusOne();
+    else if (withActiveTimes) out.u64(consumer.activeMs);
     out.count(ids.length);
     for (const id of ids) out.bytes(bytesOfId(id));
     yield;

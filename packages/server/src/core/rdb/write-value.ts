@@ -1,12 +1,12 @@
-import { Type, type Vendor, Version } from "./format.ts";
+import { type RdbTarget, Type, type Vendor, Version } from "./format.ts";
 import type { RdbOutput } from "./output.ts";
 import type { ValueSource } from "./value.ts";
 import { writeStream } from "./write-stream.ts";
 
 /*
  * Values are written in the oldest encodings that hold their data, so that as many servers as possible can read them.
- * A server converts a small collection to its own compact encoding when it loads it. The vendor matters only for a
- * hash whose fields have TTLs.
+ * A server converts a small collection to its own compact encoding when it loads it. The target matters only for a
+ * hash whose fields have TTLs, and for a stream with consumers.
  */
 
 /** Redis refuses a later expiry time for a field. It is in the year 4199. */
@@ -14,27 +14,38 @@ const REDIS_FIELD_EXPIRY_MS_MAX = 2 ** 46 - 1;
 
 export const hasFieldTtls = (value: ValueSource): boolean => value.type === "hash" && value.earliestExpiryMs !== 0;
 
+/** The format that `any` stands for has no field TTLs, so it gets the layout of Redis. */
+const vendorFor = (target: RdbTarget): Vendor => (target === "valkey" ? "valkey" : "redis");
+
+/** A server that reads an older encoding takes each consumer's seen time for its active time. */
+const needsActiveTimes = (value: ValueSource, target: RdbTarget): boolean =>
+  value.type === "stream" &&
+  target !== "any" &&
+  value.state.groups.some(({ consumers }) => consumers.some(({ seenMs, activeMs }) => activeMs !== seenMs));
+
 /** The type byte for what `writeValue` writes. */
-export function encodingOf(value: ValueSource, vendor: Vendor): number {
-  if (hasFieldTtls(value)) return vendor === "redis" ? Type.hashWithRelativeTtls : Type.hashWithAbsoluteTtls;
+export function encodingOf(value: ValueSource, target: RdbTarget): number {
+  if (hasFieldTtls(value)) return target === "valkey" ? Type.hashWithAbsoluteTtls : Type.hashWithRelativeTtls;
+  if (needsActiveTimes(value, target)) return Type.streamWithActiveTimes;
   return value.type === "stream" ? Type.streamWithCounters : Type[value.type];
 }
 
 /** The version for a payload with that encoding. */
-export function versionOf(value: ValueSource, vendor: Vendor): number {
-  if (hasFieldTtls(value)) return vendor === "redis" ? Version.redisFieldTtls : Version.valkey;
+export function versionOf(value: ValueSource, target: RdbTarget): number {
+  if (hasFieldTtls(value)) return target === "valkey" ? Version.valkey : Version.redisFieldTtls;
+  if (needsActiveTimes(value, target)) return Version.activeTimes;
   return value.type === "stream" ? Version.redis7 : Version.redis5;
 }
 
 /** Writes a value without its type byte. It yields after each element, so that the caller can empty or limit `out`. */
-export function* writeValue(out: RdbOutput, value: ValueSource, vendor: Vendor): Generator<void> {
+export function* writeValue(out: RdbOutput, value: ValueSource, target: RdbTarget): Generator<void> {
   switch (value.type) {
     case "string":
       return yield* writeString(out, value.length, value.pieces);
     case "hash":
-      return yield* writeHash(out, value, vendor);
+      return yield* writeHash(out, value, vendorFor(target));
     case "stream":
-      return yield* writeStream(out, value.entries, value.state);
+      return yield* writeStream(out, value.entries, value.state, needsActiveTimes(value, target));
     case "zset":
       out.count(value.count);
       for (const { member, score } of value.members) {
@@ -75,9 +86,7 @@ function* writeHash(out: RdbOutput, hash: ValueSource & { type: "hash" }, vendor
     out.string(name);
     out.string(value);
     if (layout === "valkey" && expiresAtMs !== 0) out.u64(expiresAtMs);
-    else if (layout === "valkey") out.bytes(MINUS_ONE);
+    else if (layout === "valkey") out.minusOne();
     yield;
   }
 }
-
-const MINUS_ONE = new Uint8Array(8).fill(0xff);

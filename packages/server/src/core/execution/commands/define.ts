@@ -34,6 +34,7 @@ export type ShardCommand = ClientCommand &
     | "cost"
     | "events"
     | "isReplySelfContained"
+    | "runsInSlices"
   > & {
     readonly level: FixedLevel;
     /**
@@ -153,6 +154,7 @@ function createSpec(fields: Mandatory<"name" | "family" | "arity" | "flags"> & P
     run: fields.run,
     events: fields.events,
     isReplySelfContained: fields.isReplySelfContained,
+    runsInSlices: fields.runsInSlices,
     isOnCollection: fields.isOnCollection,
   } satisfies Record<keyof CommandSpec, unknown> as CommandSpec;
 }

@@ -227,8 +227,10 @@ export interface TransactionProgress {
   readonly left: Iterator<QueuedCommand, void>;
 }
 
-/** Lets a long transaction run in several time slices. */
+/** Lets a long transaction, or a command with `runsInSlices`, run in several time slices. */
 export interface TransactionSlices {
+  /** The rest of a command with `runsInSlices`. Undefined until it has been suspended for the first time. */
+  steps: Generator<void, Reply, void> | undefined;
   /** Undefined until the transaction has been suspended for the first time. */
   progress: TransactionProgress | undefined;
   /** True if the last time slice ended before the transaction did. */
@@ -472,6 +474,11 @@ export interface CommandSpec {
    * copy the pages that this command read.
    */
   readonly isReplySelfContained?: boolean;
+  /**
+   * True for a write that can pause, through `CommandContext.slices`, until it makes its first change. In a transaction, in
+   * a script and on the coordinator it runs in one piece.
+   */
+  readonly runsInSlices?: boolean;
   /** True if the command works on a collection: a hash, list, set, sorted set or stream. */
   readonly isOnCollection?: boolean;
 }

@@ -48,9 +48,9 @@ export class CommandRunner {
     // A handler parses all its arguments before it touches a row.
     if (args.length > MANY_ARGUMENTS) context.meter.add(args.length * ARGUMENT_WORK_BYTES);
     const reply =
-      spec.commandsIn === undefined
+      spec.commandsIn === undefined && spec.runsInSlices !== true
         ? runCommand(spec, context, slot, args)
-        : this.transactions.run(spec.run, slot, args);
+        : this.transactions.run(spec, slot, args);
     if (this.transactions.isSuspended) return reply;
     this.workBytes += context.limits.workBytesMax - context.workLeft;
     if (reply === NOT_RESIDENT) return context.outcomeOfAbort();

@@ -1,14 +1,15 @@
 import { mark, type Slot } from "../../base/index.ts";
 import type { RowNeed } from "../../storage/store/index.ts";
-import type {
-  CollectionPages,
-  CommandContext,
-  CommandSpec,
-  NOT_RESIDENT,
-  Reply,
-  RowChange,
-  TransactionProgress,
-  TransactionSlices,
+import {
+  type CollectionPages,
+  type CommandContext,
+  type CommandSpec,
+  type NOT_RESIDENT,
+  type Reply,
+  type RowChange,
+  runCommand,
+  type TransactionProgress,
+  type TransactionSlices,
 } from "../commands/index.ts";
 import type { ScriptProgress, ShardScripts } from "../scripting/index.ts";
 
@@ -39,6 +40,7 @@ export interface SlicedContext extends Omit<CommandContext, "workLeft">, Usage {
  */
 export abstract class SlicedTransaction implements TransactionSlices {
   progress: TransactionProgress | undefined;
+  steps: TransactionSlices["steps"];
   /** The last time slice ended before the transaction did. */
   isStopped = false;
   protected context: SlicedContext | undefined;
@@ -129,7 +131,7 @@ class SlicedWrite extends SlicedTransaction {
   }
 }
 
-/** Runs the transactions of entries in time slices. */
+/** Runs the transactions of entries, and their commands with `runsInSlices`, in time slices. */
 export class TransactionSlicer {
   /** Returns whether the time slice is over. Without this function a transaction runs in one piece. */
   pause: (() => boolean) | undefined;
@@ -150,14 +152,14 @@ export class TransactionSlicer {
     return this.#slices !== undefined;
   }
 
-  run(run: NonNullable<CommandSpec["run"]>, slot: Slot, args: readonly Uint8Array[]): Reply | typeof NOT_RESIDENT {
+  run(spec: CommandSpec, slot: Slot, args: readonly Uint8Array[]): Reply | typeof NOT_RESIDENT {
     const context = this.#context;
-    if (this.pause === undefined) return run(context, slot, args);
+    if (this.pause === undefined) return runCommand(spec, context, slot, args);
     const slices = this.#slices ?? new SlicedWrite(this.#clockCheckBytes, this.pause);
     this.#slices = undefined;
     context.slices = slices;
     slices.begin(context, this.#scripts);
-    const reply = run(context, slot, args);
+    const reply = runCommand(spec, context, slot, args);
     if (!slices.isStopped) return reply;
     mark("state machine: transaction yields");
     slices.end(this.#scripts);

@@ -1,5 +1,5 @@
 import type { Slot } from "../../../base/index.ts";
-import { openPayload, type Vendor } from "../../../rdb/index.ts";
+import { RDB_TARGETS, type RdbTarget } from "../../../rdb/index.ts";
 import { missPage } from "../../../storage/btree/index.ts";
 import { arg } from "../collections/arguments.ts";
 import { abortable, ReplyError } from "../collections/collection.ts";
@@ -12,7 +12,7 @@ import { expireMoment, invalidExpireTime, PX, PXAT } from "../expire-time.ts";
 import { word } from "../keywords.ts";
 import { bulk } from "../replies.ts";
 import { NONDETERMINISTIC_OUTPUT } from "../tips.ts";
-import { type CommandContext, type CommandSpec, NIL, OK, ONE_KEY, type Reply } from "../types.ts";
+import { type CommandContext, type CommandSpec, NIL, NOT_RESIDENT, OK, ONE_KEY, type Reply } from "../types.ts";
 import { dumpValue } from "./dump.ts";
 import { RESTORE_OPCODE } from "./limits.ts";
 import { migratedKeys } from "./migrate.ts";
@@ -21,18 +21,18 @@ import { restoreValue } from "./restore.ts";
 type Args = readonly Uint8Array[];
 
 const BUSY_KEY = errorReply("BUSYKEY", "Target key name already exists.");
-const BAD_PAYLOAD = err("DUMP payload version or checksum are wrong");
 
-function parseVendor(args: Args): Vendor {
+function parseTarget(args: Args): RdbTarget {
   const name = args.length === 1 ? "redis" : word(arg(args, 1));
-  if (name !== "redis" && name !== "valkey") throw new ReplyError(SYNTAX_ERROR);
-  return name;
+  const target = RDB_TARGETS.find((one) => one === name);
+  if (target === undefined) throw new ReplyError(SYNTAX_ERROR);
+  return target;
 }
 
 function dump(context: CommandContext, slot: Slot, args: Args): Reply {
   const row = context.get(slot, arg(args, 0));
   if (row === undefined) missPage();
-  const payload = row === null ? undefined : dumpValue(context, slot, arg(args, 0), row, parseVendor(args));
+  const payload = row === null ? undefined : dumpValue(context, slot, arg(args, 0), row, parseTarget(args));
   return payload === undefined ? NIL : bulk(payload);
 }
 
@@ -63,17 +63,26 @@ function parseRestore(args: Args): RestoreOptions {
   return { ttlMs, isAbsolute, overwrites };
 }
 
-function restore(context: CommandContext, slot: Slot, args: Args): Reply {
+function* restoreInSteps(context: CommandContext, slot: Slot, args: Args): Generator<void, Reply, void> {
   const { ttlMs, isAbsolute, overwrites } = parseRestore(args);
   const exists = context.exists(slot, arg(args, 0)) ?? missPage();
   if (exists && !overwrites) return BUSY_KEY;
   const expiresAtMs = ttlMs === 0 ? 0 : expireMoment(ttlMs, isAbsolute ? PXAT : PX, context.nowMs);
   if (expiresAtMs === undefined) return invalidExpireTime("restore");
-  if (!context.charge(arg(args, 2).length)) missPage();
-  const payload = openPayload(arg(args, 2));
-  if (payload === undefined) return BAD_PAYLOAD;
-  restoreValue(context, slot, arg(args, 0), payload, expiresAtMs);
+  yield* restoreValue(context, slot, arg(args, 0), arg(args, 2), expiresAtMs);
   return OK;
+}
+
+function restore(context: CommandContext, slot: Slot, args: Args): Reply | typeof NOT_RESIDENT {
+  const { slices } = context;
+  const steps = slices?.steps ?? restoreInSteps(context, slot, args);
+  for (;;) {
+    const step = steps.next();
+    if (step.done === true) return step.value;
+    if (slices?.stop(context.workLeft) !== true) continue;
+    slices.steps = steps;
+    return NOT_RESIDENT;
+  }
 }
 
 const DUMP = {
@@ -101,6 +110,7 @@ const RESTORE = {
   replies: ["simple"],
   events: replaces("restore"),
   cost: READS_NO_VALUE,
+  runsInSlices: true,
   parse: parseRestore,
   run: abortable(restore),
 } as const satisfies Partial<ShardCommand>;
@@ -119,12 +129,12 @@ export const serializationCommands: readonly CommandSpec[] = defineCommands("gen
   {
     ...DUMP,
     name: "sherd.dump",
-    syntax: "SHERD.DUMP key <REDIS | VALKEY>",
-    summary: "Works like DUMP, and chooses whose encoding a hash with field TTLs gets. DUMP uses that of Redis.",
+    syntax: "SHERD.DUMP key <REDIS | VALKEY | ANY>",
+    summary: "Works like DUMP, with the encodings of Redis, of Valkey, or with those that Redis 7.0 accepts too.",
     since: "",
     opcode: 624,
     arity: 3,
-    parse: parseVendor,
+    parse: parseTarget,
   },
   {
     ...RESTORE,

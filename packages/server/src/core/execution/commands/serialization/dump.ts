@@ -4,9 +4,9 @@ import {
   type HashField,
   idOfBytes,
   type PendingEntry,
+  type RdbTarget,
   type StreamGroup,
   type ValueSource,
-  type Vendor,
 } from "../../../rdb/index.ts";
 import { idOf, missPage, type Tree } from "../../../storage/btree/index.ts";
 import { type Row, RowKind } from "../../../storage/store/index.ts";
@@ -38,14 +38,14 @@ export function dumpValue(
   slot: Slot,
   key: Uint8Array,
   row: Row,
-  vendor: Vendor,
+  target: RdbTarget,
 ): Uint8Array | undefined {
   const value = isString(row) ? stringSource(context, slot, key, row) : collectionSource(context, slot, key, row);
   if (value.type === "hash" && value.count === 0) return undefined;
   const mustFit = (bytes: number): void => {
     if (bytes > context.replyBytesMax) throw new ReplyError(replyTooLarge(context.replyBytesMax));
   };
-  const payload = encodeValue(value, vendor, mustFit);
+  const payload = encodeValue(value, target, mustFit);
   mustFit(payload.length);
   return payload;
 }

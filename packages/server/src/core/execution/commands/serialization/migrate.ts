@@ -1,4 +1,5 @@
 import { latin1 } from "../../../base/index.ts";
+import { RDB_TARGETS } from "../../../rdb/index.ts";
 import { missPage } from "../../../storage/btree/index.ts";
 import { arg } from "../collections/arguments.ts";
 import { abortable } from "../collections/collection.ts";
@@ -38,6 +39,11 @@ const CREDENTIAL_COUNTS: ReadonlyMap<string, number> = new Map([
 const TIMEOUT_MS_DEFAULT = 1_000;
 const TIMEOUT_MS_MAX = 3_600_000;
 const HOST_BYTES_MAX = 255;
+/** Host names and IPv4 addresses have the first form. An IPv6 address has the second, and may name an interface. */
+const HOST = /^(?:\w[\w.-]*|[\da-f]*:[\da-f]*:[\da-f:.]*(?:%[\w.-]+)?)$/i;
+const INVALID_HOST = err(
+  `the host must be a host name or an IP address of at most ${HOST_BYTES_MAX} bytes, without a port, brackets or a scheme`,
+);
 
 /** Returns the position of the option KEYS, or the number of arguments. A password may be that word too. */
 function keysOptionAt(args: Args): number {
@@ -71,15 +77,14 @@ export function parseMigrate(args: Args): MigrateOptions | ErrorReply {
   const [port, database, timeout] = [1, 3, 4].map((at) => parseInt64(arg(args, at)));
   if (port === undefined || database === undefined || timeout === undefined) return NOT_AN_INTEGER;
   if (port < 1 || port > 0xffff) return err("the port must be between 1 and 65535");
-  if (arg(args, 0).length === 0 || arg(args, 0).length > HOST_BYTES_MAX)
-    return err(`the host name must have 1 to ${HOST_BYTES_MAX} bytes`);
+  if (arg(args, 0).length > HOST_BYTES_MAX || !HOST.test(latin1(arg(args, 0)))) return INVALID_HOST;
   const timeoutMs = timeout > 0 ? Math.min(Number(timeout), TIMEOUT_MS_MAX) : TIMEOUT_MS_DEFAULT;
   const target = { host: latin1(arg(args, 0)), port: Number(port), database: arg(args, 3) };
   return { ...target, timeoutMs, keepsSource, replaces, credentials, keys: migratedKeys(args) };
 }
 
 export const migrateSteps: Readonly<Record<"read" | "delete", CommandSpec>> = {
-  /** Takes a key and a vendor. Replies with the payload, the TTL in milliseconds or 0, and the version, or with nil. */
+  /** Takes a key and an `RdbTarget`. Replies with the payload, the TTL in milliseconds or 0, and the version, or with nil. */
   read: defineInternalCommand({
     name: "migrate.read",
     opcode: 622,
@@ -91,8 +96,8 @@ export const migrateSteps: Readonly<Record<"read" | "delete", CommandSpec>> = {
       const key = arg(args, 0);
       const row = context.get(slot, key);
       if (row === undefined) missPage();
-      const vendor = word(arg(args, 1)) === "valkey" ? "valkey" : "redis";
-      const payload = row === null ? undefined : dumpValue(context, slot, key, row, vendor);
+      const target = RDB_TARGETS.find((one) => one === word(arg(args, 1))) ?? "redis";
+      const payload = row === null ? undefined : dumpValue(context, slot, key, row, target);
       if (row === null || payload === undefined) return NIL;
       const ttlMs = row.expiresAtMs === 0 ? 0 : Math.max(1, row.expiresAtMs - context.nowMs);
       return array([bulk(payload), integer(ttlMs), integer(versionOf(context, slotFor(slot, key), row))]);

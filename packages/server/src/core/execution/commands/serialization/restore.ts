@@ -1,9 +1,10 @@
 import { compareBytes, concatBytes, EMPTY_BYTES, mark, type Slot } from "../../../base/index.ts";
 import {
   bytesOfId,
+  type Decoding,
   decodeValue,
   InvalidRdb,
-  type Payload,
+  openPayloadInSteps,
   payloadTypeOf,
   type StreamEntry,
   type StreamGroup,
@@ -19,7 +20,7 @@ import { HASH_BYTES, inOrderOfScores, SortedSet } from "../collections/sorted-se
 import { LIST, SET, SORTED_SET } from "../collections/types.ts";
 import { err } from "../errors.ts";
 import { encodeFields } from "../streams/entry.ts";
-import { type Consumer, Group } from "../streams/groups.ts";
+import { Group } from "../streams/groups.ts";
 import { STREAM, Stream } from "../streams/stream.ts";
 import { putString } from "../string-row.ts";
 import type { CommandContext } from "../types.ts";
@@ -29,24 +30,42 @@ const TOO_LARGE = err(
   `the value has more than ${RESTORED_ELEMENTS_MAX} elements or ${RESTORED_BYTES_MAX} bytes; transfer it with \`sherd copy\``,
 );
 
+const MEMBER_TWICE = "a set has a member twice";
+const BAD_PAYLOAD = err("DUMP payload version or checksum are wrong");
+
+/**
+ * This many members of a set or a sorted set are sorted and bulk-loaded. That is faster than inserting them, but cannot
+ * pause, so any further ones are inserted.
+ */
+export const BULK_MEMBERS_MAX = 5_000;
+/** The records of consumer groups, or the expired fields, that are handled in one step. */
+const STEP_RECORDS = 1_000;
+
 function badFormat(what: string): never {
   throw new ReplyError(err(`Bad data format: ${what}`));
 }
 
 /**
  * Overwrites a key with the value in a payload, or deletes it if that value has expired. The caller must have looked
- * the key up. Throws `PageMissing` or `ReplyError`, and has then changed nothing.
+ * the key up. It yields where the command may pause, and changes nothing before its last step. Throws `PageMissing` or
+ * `ReplyError`, and has then changed nothing.
  */
-export function restoreValue(
+export function* restoreValue(
   context: CommandContext,
   slot: Slot,
   key: Uint8Array,
-  payload: Payload,
+  bytes: Uint8Array,
   expiresAtMs: number,
-): void {
+): Decoding<void> {
+  const payload = yield* openPayloadInSteps(bytes, (checked) => context.charge(checked) || missPage());
+  if (payload === undefined) throw new ReplyError(BAD_PAYLOAD);
   try {
     const builder = new ValueBuilder(context, slot, key, payloadTypeOf(payload));
-    decodeValue(payload, builder, (bytes) => builder.expand(bytes));
+    yield* decodeValue(payload, builder, (expanded) => builder.expand(expanded));
+    yield* builder.complete();
+    // Storing the pages cannot pause, so it may begin a time slice of its own.
+    yield;
+    if (context.slices?.mayChange([{ slot, key, row: null }]) === false) missPage();
     builder.save(expiresAtMs);
   } catch (error) {
     if (error instanceof InvalidRdb) badFormat(error.message);
@@ -66,11 +85,13 @@ class ValueBuilder implements ValueVisitor {
   /** A string has no use for it. */
   readonly #value: Collection;
   readonly #stream: Stream | undefined;
-  /** The members of a set or a sorted set by their hashes, which are sorted and stored together. */
-  readonly #members: ElementBatch;
+  #groups: readonly StreamGroup[] = [];
+  /** The first members of a set or a sorted set by their hashes, until they have been bulk-loaded. */
+  #members: ElementBatch | undefined;
   /** Hash fields that have expired. They are removed at the end, so that duplicates among them are found. */
   readonly #expired: Uint8Array[] = [];
   #elements = 0;
+  #records = 0;
   #bytes = 0;
   #expandedBytes = 0;
 
@@ -84,7 +105,8 @@ class ValueBuilder implements ValueVisitor {
         ? new Hash(context, slot, key, null)
         : new Collection(context, slot, key, COLLECTION_TYPES[type], null);
     this.#stream = type === "stream" ? new Stream(this.#value) : undefined;
-    this.#members = new ElementBatch(HASH_BYTES, 8, type === "zset" ? SCORE_KEY_BYTES : 0);
+    if (type === "set" || type === "zset")
+      this.#members = new ElementBatch(HASH_BYTES, 8, type === "zset" ? SCORE_KEY_BYTES : 0);
   }
 
   /** Accounts for a string that is about to be decompressed. */
@@ -116,13 +138,35 @@ class ValueBuilder implements ValueVisitor {
   }
 
   scored(member: Uint8Array, score: number): void {
-    this.#addMember(member, scoreKey(score));
+    this.#addMember(member, score);
   }
 
-  #addMember(member: Uint8Array, score: Uint8Array | undefined): void {
+  #addMember(member: Uint8Array, score: number | undefined): void {
     this.#count(1, member.length);
-    checkElementSize(this.#context.level, member, score ?? EMPTY_BYTES);
-    this.#members.add(this.#value.hash(member), member, score);
+    const key = score === undefined ? undefined : scoreKey(score);
+    checkElementSize(this.#context.level, member, key ?? EMPTY_BYTES);
+    if (this.#members === undefined) return this.#insertMember(member, score);
+    this.#members.add(this.#value.hash(member), member, key);
+    if (this.#members.count === BULK_MEMBERS_MAX) this.#loadMembers(this.#members);
+  }
+
+  #insertMember(member: Uint8Array, score: number | undefined): void {
+    const value = this.#value;
+    if (score === undefined) return value.seek(member) ? badFormat(MEMBER_TWICE) : value.insert(member, EMPTY_BYTES);
+    const sorted = new SortedSet(value);
+    if (sorted.scoreOf(member) !== undefined) badFormat(MEMBER_TWICE);
+    sorted.set(member, score, undefined);
+  }
+
+  #loadMembers(members: ElementBatch): void {
+    this.#members = undefined;
+    const order = members.sorted();
+    for (let at = 1; at < order.length; at += 1) {
+      if (compareBytes(members.tailOf(order[at - 1] as number), members.tailOf(order[at] as number)) === 0)
+        badFormat(MEMBER_TWICE);
+    }
+    if (this.#type === "set") return this.#value.tree.fill(members, order);
+    new SortedSet(this.#value).fillByScore(inOrderOfScores(members));
   }
 
   field(name: Uint8Array, value: Uint8Array, expiresAtMs: number): void {
@@ -145,23 +189,47 @@ class ValueBuilder implements ValueVisitor {
     stream.lastId = bytesOfId(lastId);
     stream.maxDeletedId = bytesOfId(maxDeletedId);
     stream.added = entriesAdded;
-    for (const group of groups) this.#addGroup(stream, group);
-    stream.prepare();
+    this.#groups = groups;
   }
 
-  #addGroup(stream: Stream, { name, lastId, entriesRead, consumers, pending }: StreamGroup): void {
-    this.#count(1 + 2 * (consumers.length + pending.length), name.length);
+  /** Does the work that is left when the payload has been decoded. */
+  *complete(): Decoding<void> {
+    const [stream, value] = [this.#stream, this.#value];
+    if (stream !== undefined) {
+      for (const group of this.#groups) yield* this.#addGroup(stream, group);
+      stream.prepare();
+    } else if (this.#elements === 0 && this.#type !== "string") badFormat("the value is empty");
+    if (this.#members !== undefined) this.#loadMembers(this.#members);
+    for (const name of this.#expired) {
+      if (!this.#context.charge(ELEMENT_WORK_BYTES)) missPage();
+      if (value.seek(name)) (value as Hash).remove(name);
+      if (this.#endsStep()) yield;
+    }
+  }
+
+  *#addGroup(stream: Stream, { name, lastId, entriesRead, consumers, pending }: StreamGroup): Decoding<void> {
+    this.#count(1, name.length);
     const group = Group.create(stream, name, bytesOfId(lastId), entriesRead);
-    const owners = consumers.map((consumer) => {
-      this.#count(0, 2 * consumer.name.length);
+    if (this.#endsStep()) yield;
+    const owners: number[] = [];
+    for (const consumer of consumers) {
+      this.#count(2, 2 * consumer.name.length);
       const created = group.createConsumer(stream, consumer.name, consumer.seenMs);
       group.saveConsumer({ ...created, activeMs: consumer.activeMs });
-      return created;
-    });
-    for (const { id, consumer, deliveredMs, deliveries } of pending) {
-      const { number } = owners[consumer] as Consumer;
-      group.setPending(bytesOfId(id), { consumer: number, deliveredMs, deliveries }, undefined);
+      owners.push(created.number);
+      if (this.#endsStep()) yield;
     }
+    for (const { id, consumer, deliveredMs, deliveries } of pending) {
+      this.#count(2, 0);
+      group.setPending(bytesOfId(id), { consumer: owners[consumer] as number, deliveredMs, deliveries }, undefined);
+      if (this.#endsStep()) yield;
+    }
+  }
+
+  /** Counts one record. */
+  #endsStep(): boolean {
+    this.#records += 1;
+    return this.#records % STEP_RECORDS === 0;
   }
 
   /** This is the command's only effect. */
@@ -169,23 +237,9 @@ class ValueBuilder implements ValueVisitor {
     const [context, value] = [this.#context, this.#value];
     if (this.#type === "string")
       return putString(context, this.#slot, this.#key, concatBytes(this.#pieces), expiresAtMs);
-    if (this.#elements === 0 && this.#type !== "stream") badFormat("the value is empty");
-    if (this.#members.count > 0) this.#fillMembers();
-    for (const name of this.#expired) if (value.seek(name)) (value as Hash).remove(name);
     const isEmpty = value.tree.count === 0 && this.#type !== "stream";
     if (isEmpty || (expiresAtMs !== 0 && expiresAtMs <= context.nowMs)) context.delete(this.#slot, this.#key);
     else value.save(expiresAtMs);
     if (!value.tree.isLeaf) mark("restore: value with pages");
-  }
-
-  #fillMembers(): void {
-    const members = this.#members;
-    const order = members.sorted();
-    for (let at = 1; at < order.length; at += 1) {
-      if (compareBytes(members.tailOf(order[at - 1] as number), members.tailOf(order[at] as number)) === 0)
-        badFormat("a set has a member twice");
-    }
-    if (this.#type === "set") return this.#value.tree.fill(members, order);
-    new SortedSet(this.#value).fillByScore(inOrderOfScores(members));
   }
 }

@@ -1,11 +1,12 @@
 import fc from "fast-check";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { latin1 } from "../../../base/index.ts";
+import { latin1, latin1Bytes } from "../../../base/index.ts";
 import { scaled } from "../../../base/testing/scale.ts";
 import { bytesFrom, listpack, mutated, rdbString, sealed } from "../../../rdb/testing/payloads.ts";
 import { NOT_RESIDENT, type Reply } from "../index.ts";
 import { RedisOracle, redisVersion, valkeyVersion } from "../testing/redis.ts";
 import { Rows, shown } from "../testing/rows.ts";
+import { parseMigrate } from "./migrate.ts";
 
 const many = (count: number, make: (n: number) => string): string =>
   Array.from({ length: count }, (_, n) => make(n)).join(" ");
@@ -69,6 +70,47 @@ test("RESTORE gives back the value of DUMP", () => {
     expect(latin1(dumpOf(target, "dump", "k"))).toBe(latin1(payload));
     expect(target.ask(one[1])).toBe(source.ask(one[1]));
   }
+});
+
+test("DUMP keeps the times of consumers, except in the encoding for Redis 7.0", () => {
+  const source = new Rows();
+  for (const line of [
+    "xadd k 1-1 f v",
+    "xgroup create k g 0",
+    ...["a", "a", "b"].map((name) => `xreadgroup group g ${name} streams k >`),
+  ]) {
+    source.nowMs += 1_000;
+    source.ask(line);
+  }
+  const timesAfter = (...command: readonly [string, ...string[]]): string[] => {
+    const target = new Rows();
+    restore(target, dumpOf(source, ...command));
+    return Array.from(target.ask("xinfo stream k full").matchAll(/-time\D*?(-?\d+)/g), ([, ms]) => ms as string);
+  };
+  expect(timesAfter("dump", "k")).toEqual(["4000", "3000", "5000", "-1"]);
+  expect(timesAfter("sherd.dump", "k", "any")).toEqual(["4000", "4000", "5000", "5000"]);
+});
+
+test("MIGRATE takes only a host name or an IP address for its host", () => {
+  const isValid = (host: string): boolean => "host" in parseMigrate([host, "1", "k", "0", "1"].map(latin1Bytes));
+  expect(["localhost", "db_1.example.", "127.0.0.1", "::1", "::ffff:127.0.0.1", "::1%lo"].filter(isValid)).toHaveLength(
+    6,
+  );
+  const invalid = [
+    "",
+    "a\0b",
+    "a b",
+    "a\r\n",
+    "a\n",
+    "/tmp/a",
+    "a:1",
+    "[::1]",
+    "redis://a",
+    "\xe4",
+    "-a",
+    "a".repeat(256),
+  ];
+  expect(invalid.filter(isValid)).toEqual([]);
 });
 
 test("the options of RESTORE, and expiry by log time", () => {
@@ -154,16 +196,17 @@ function fuzz(payloads: readonly Uint8Array[], version: number): void {
 const asText = (_: string, value: unknown): unknown => (value instanceof Uint8Array ? latin1(value) : value);
 
 const SERVERS = [
-  { program: "redis-server", isThere: redisVersion() !== undefined, version: 10, extra: [] },
+  { program: "redis-server", isThere: redisVersion() !== undefined, version: 10, target: "any", extra: [] },
   {
     program: "valkey-server",
     isThere: valkeyVersion() !== undefined,
     version: 80,
+    target: "valkey",
     extra: [FIELD_TTLS, BOUNDARY_ENTRY],
   },
 ];
 
-describe.each(SERVERS)("with $program", ({ program, isThere, version, extra }) => {
+describe.each(SERVERS)("with $program", ({ program, isThere, version, target, extra }) => {
   let server: RedisOracle;
   beforeAll(async () => {
     if (isThere) server = await RedisOracle.start(program);
@@ -181,7 +224,7 @@ describe.each(SERVERS)("with $program", ({ program, isThere, version, extra }) =
     for (const one of [...SMALL, ...LARGE, ...extra]) {
       const rows = new Rows();
       expect(restore(rows, await theirDump(one))).toBe("OK");
-      const ours = dumpOf(rows, "sherd.dump", "k", "valkey");
+      const ours = dumpOf(rows, "sherd.dump", "k", target);
       const expected = await ask(one[1]);
       expect(rows.ask(one[1])).toBe(built(one).ask(one[1]));
       expect(await server.value(["restore", "k", "0", ours, "replace"])).toBe("OK");

@@ -335,7 +335,7 @@ function pendingFrom(value: Uint8Array): Pending {
 /** Groups and consumers are identified by their numbers. */
 export type GroupRecord = { readonly group: number } & (
   | { readonly kind: "group"; readonly name: Uint8Array; readonly lastId: EntryId; readonly read: number | undefined }
-  | { readonly kind: "consumer"; readonly name: Uint8Array; readonly consumer: number }
+  | ({ readonly kind: "consumer"; readonly consumer: number } & Omit<Consumer, "number">)
   | ({ readonly kind: "pending"; readonly id: EntryId } & Pending)
 );
 
@@ -351,6 +351,7 @@ export function decodeGroupRecord(tail: Uint8Array, value: Uint8Array): GroupRec
   }
   const group = new DataView(tail.buffer, tail.byteOffset).getUint32(1);
   const rest = tail.subarray(6);
-  if (tail[5] === Part.consumers) return { kind: "consumer", group, name: rest, consumer: input.u32() };
+  if (tail[5] === Part.consumers)
+    return { kind: "consumer", group, name: rest, consumer: input.u32(), seenMs: input.u64(), activeMs: input.u64() };
   return tail[5] === Part.pending ? { kind: "pending", group, id: rest, ...pendingFrom(value) } : undefined;
 }

@@ -49,6 +49,13 @@ export class Entries {
     });
   }
 
+  /** Adds one command whose arguments may have any bytes. */
+  addWords(name: string, ...args: readonly (string | Uint8Array)[]): Entry {
+    const { opcode } = commandByName(latin1Bytes(name)) as CommandSpec;
+    const given = args.map((arg) => (typeof arg === "string" ? latin1Bytes(arg) : arg));
+    return this.#add((encoder) => encoder.add(opcode, SLOT, undefined, given));
+  }
+
   #add(fill: (encoder: EntryEncoder) => void): Entry {
     const encoder = new EntryEncoder();
     fill(encoder);

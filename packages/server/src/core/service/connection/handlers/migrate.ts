@@ -14,6 +14,7 @@ import {
   validateCommand,
 } from "../../../execution/commands/index.ts";
 import type { NodeApi } from "../../../node/index.ts";
+import type { RdbTarget } from "../../../rdb/index.ts";
 import type { RemoteResult, RemoteServer } from "../../admin/index.ts";
 import { type KeyspaceClient, sendToShard } from "../../keyspace/index.ts";
 import type { Client, SharedState } from "../state/index.ts";
@@ -21,6 +22,8 @@ import type { Client, SharedState } from "../state/index.ts";
 const NO_KEY: Reply = { type: "simple", text: "NOKEY" };
 /** A key that is written during this many transfers in a row stays here. */
 const ATTEMPTS_MAX = 5;
+/** The encodings in the order in which they are tried. The last one omits the active times of consumers. */
+const ENCODINGS: readonly RdbTarget[] = ["redis", "valkey", "any"];
 const AUTH = latin1Bytes("AUTH");
 const SELECT = latin1Bytes("SELECT");
 const RESTORE = latin1Bytes("RESTORE");
@@ -63,8 +66,8 @@ class Migration {
   readonly #client: KeyspaceClient;
   readonly #connect: () => RemoteServer;
   #server: RemoteServer | undefined;
-  /** The encoding of field TTLs that the target is assumed to read. */
-  #vendor = "redis";
+  /** The index of the encoding that the target has accepted last. It rejects the ones before that. */
+  #encoding = 0;
   /** No further key can be moved. */
   #isBroken = false;
 
@@ -90,8 +93,8 @@ class Migration {
 
   *#move(key: Uint8Array): Steps<Reply> {
     let isAtTarget = false;
-    for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt += 1) {
-      const read = yield* this.#onShard(migrateSteps.read, key, this.#vendor);
+    for (let attempts = 0, encoding = this.#encoding; attempts < ATTEMPTS_MAX; ) {
+      const read = yield* this.#onShard(migrateSteps.read, key, ENCODINGS[encoding] as RdbTarget);
       if (read.type === "error") return read;
       const [payload, ttl, version] = read.type === "array" ? read.items : [];
       if (payload?.type !== "bulk" || ttl?.type !== "integer" || version?.type !== "integer")
@@ -99,10 +102,12 @@ class Migration {
       const restore = [RESTORE, key, latin1Bytes(String(ttl.value)), payload.bytes];
       const result = yield* this.#atTarget(this.#options.replaces || isAtTarget ? [...restore, REPLACE] : restore);
       if (result.status !== "done") {
-        if (this.#vendor === "valkey" || !/payload version/.test(result.text)) return targetError(result);
-        this.#vendor = "valkey";
+        encoding += 1;
+        if (encoding === ENCODINGS.length || !/payload version/.test(result.text)) return targetError(result);
         continue;
       }
+      this.#encoding = encoding;
+      attempts += 1;
       if (this.#options.keepsSource) return OK;
       const deleted = yield* this.#onShard(migrateSteps.delete, key, String(version.value));
       if (deleted.type === "error") return notDeleted(key, `deleting it here failed: ${deleted.kind} ${deleted.text}`);
