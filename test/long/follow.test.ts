@@ -7,6 +7,7 @@ import { promisify } from "node:util";
 import { ClusterConnections, RespConnection, RespError } from "@sherd/client";
 import { freePorts, SherdProcess, sherd } from "@sherd/testkit";
 import { afterAll, beforeAll, beforeEach, expect, onTestFinished, test } from "vitest";
+import { TestAuthority } from "../../packages/server/src/platform/tls/testing/authority.ts";
 import { TestCluster } from "../harness/cluster.ts";
 import { ask, contentsOf } from "../harness/contents.ts";
 import { REDIS_PROGRAMS, type RedisServer, startRedis } from "../harness/redis.ts";
@@ -38,12 +39,14 @@ beforeEach(async () => {
   await ask(node, "FLUSHALL");
 });
 
-const copyArguments = (source: RedisServer, options: readonly string[]): string[] =>
+type Source = Pick<RedisServer, "port">;
+
+const copyArguments = (source: Source, options: readonly string[]): string[] =>
   ["copy", "--from", `127.0.0.1:${source.port}`, "--to", `127.0.0.1:${port}`, "--spool", spool].concat(options);
-const copy = (source: RedisServer, ...options: readonly string[]) => sherd(...copyArguments(source, options));
+const copy = (source: Source, ...options: readonly string[]) => sherd(...copyArguments(source, options));
 const exits = (code: number, output: RegExp) => ({ code, output: expect.stringMatching(output) });
 
-function startCopier(source: RedisServer, ...options: readonly string[]): SherdProcess {
+function startCopier(source: Source, ...options: readonly string[]): SherdProcess {
   const copier = new SherdProcess(copyArguments(source, ["--follow", ...options]));
   onTestFinished(async () => void (await copier.signal("SIGKILL")));
   return copier;
@@ -52,6 +55,22 @@ function startCopier(source: RedisServer, ...options: readonly string[]): SherdP
 async function whileCopying(copier: SherdProcess, isDone: () => Promise<boolean>): Promise<void> {
   await eventually("the copier", PATIENCE_MS, async () => !copier.running || (await isDone()) || undefined);
   expect(copier.running, copier.output).toBe(true);
+}
+
+const untilReply = (connection: RespConnection, line: string, wanted: RegExp): Promise<unknown> =>
+  eventually(
+    `${line} to show ${wanted}`,
+    PATIENCE_MS,
+    async () => wanted.test(String(await ask(connection, line))) || undefined,
+  );
+
+/** Resolves when the replica has all that the master has sent so far. */
+async function untilReplicated(master: RedisServer, replica: RedisServer): Promise<void> {
+  const offsetOf = async ({ connection }: RedisServer): Promise<number> =>
+    Number(/master_repl_offset:(\d+)/.exec((await ask(connection, "INFO replication")) as string)?.[1]);
+  await untilReply(replica.connection, "INFO replication", /master_link_status:up/);
+  const goal = await offsetOf(master);
+  await eventually("the replica", PATIENCE_MS, async () => (await offsetOf(replica)) >= goal || undefined);
 }
 
 const SCRIPT =
@@ -159,6 +178,83 @@ test.each(REDIS_PROGRAMS)(
   },
 );
 
+test.each(REDIS_PROGRAMS)("--finish tells clients that delete keys of %s from keys that expire", async (program) => {
+  const source = await startRedis(program, SOURCE_OPTIONS);
+  const { connection } = source;
+  const keys = Array.from({ length: 1_200 }, (_, n) => `doomed:${n}`);
+  await connection.call(["MSET", ...keys.flatMap((key) => [key, "1"])]);
+  // For a minute, a key and the only field of a hash expire every 100 ms. Redis 7.0 has no HPEXPIRE.
+  const brief = (n: number) => [
+    `SET brief:${n} 1 PX ${100 * n}`,
+    `HSET h:${n} f 1`,
+    `HPEXPIRE h:${n} ${100 * n} FIELDS 1 f`,
+  ];
+  await Promise.all(
+    Array.from({ length: 600 }, (_, n) => brief(n + 1))
+      .flat()
+      .map((line) => connection.call(line.split(" "))),
+  );
+  const copier = startCopier(source);
+  await whileCopying(copier, async () => /following/.test(copier.output));
+  await copier.signal("SIGKILL");
+  const deleting = setInterval(() => void connection.call(["DEL", keys.pop() ?? ""]), 100);
+  const refused = await copy(source, "--finish").finally(() => clearInterval(deleting));
+  expect(refused).toMatchObject(exits(2, /Clients still write/));
+  expect(await copy(source, "--verify")).toMatchObject({ output: expect.stringMatching(/not ready for clients/) });
+  expect(await copy(source, "--finish")).toMatchObject(exits(0, /finished/));
+  expect(await ask(node, "KEYS doomed:*")).toHaveLength(keys.length);
+});
+
+test("a source is followed over TLS, and across failovers unless they lose writes that the target has", async () => {
+  const authority = await TestAuthority.create();
+  const { cert, key, ca } = await authority.issue("redis");
+  const tls = ["--from-ca", ca, "--from-cert", cert, "--from-key", key];
+  const servers: (RedisServer & { secure: Source })[] = [];
+  for (const secure of await freePorts(4)) {
+    const files = ["--tls-cert-file", cert, "--tls-key-file", key, "--tls-ca-cert-file", ca];
+    const options = [...SOURCE_OPTIONS, "--repl-backlog-size", "16kb", "--tls-port", String(secure), ...files];
+    servers.push({ ...(await startRedis("redis-server", options)), secure: { port: secure } });
+  }
+  type Server = (typeof servers)[number];
+  const [first, second, third, lagging] = servers as [Server, Server, Server, Server];
+  const replicate = async (master: Server, replica: Server): Promise<void> => {
+    await ask(replica.connection, `REPLICAOF 127.0.0.1 ${master.port}`);
+    await untilReplicated(master, replica);
+  };
+  const followUntil = async (master: Server, count: string): Promise<string> => {
+    const copier = startCopier(master.secure, ...tls);
+    await whileCopying(copier, async () => /following/.test(copier.output) && (await ask(node, "GET n")) === count);
+    await copier.signal("SIGKILL");
+    return copier.output;
+  };
+
+  await ask(first.connection, "INCR n");
+  await followUntil(first, "1");
+  await ask(first.connection, "INCR n");
+  await replicate(first, second);
+  // A replica's backlog begins at its snapshot, so the copier must be beyond that.
+  await followUntil(first, "2");
+  await ask(first.connection, "INCR n");
+  await untilReplicated(first, second);
+  await ask(second.connection, "REPLICAOF NO ONE");
+  await ask(second.connection, "INCR n");
+  await followUntil(second, "4");
+  expect(await ask(second.connection, "INFO stats")).toMatch(/sync_full:0\r/);
+
+  await ask(second.connection, "INCR n");
+  await replicate(second, third);
+  await ask(third.connection, "REPLICAOF NO ONE");
+  expect(await followUntil(third, "5")).toMatch(/all keys are copied again/);
+
+  await replicate(third, lagging);
+  await ask(lagging.connection, "REPLICAOF NO ONE");
+  await ask(third.connection, "INCR n");
+  await followUntil(third, "6");
+  expect(await copy(lagging.secure, "--follow", ...tls)).toMatchObject(exits(2, /without the latest writes/));
+  expect(await copy(third.secure, "--finish", ...tls)).toMatchObject(exits(0, /finished/));
+  expect(await contentsOf(port)).toEqual(await contentsOf(third.port));
+});
+
 test("a gap beyond the backlog leads to a new copy, but another history does not touch the target", async () => {
   const source = await startRedis("redis-server", [...SOURCE_OPTIONS, "--repl-backlog-size", "16kb"]);
   await ask(node, "SET foreign 1");
@@ -193,25 +289,28 @@ test("a gap beyond the backlog leads to a new copy, but another history does not
     expect(output).toContain(line);
 });
 
-test("each master of a Redis Cluster is followed, and a flush of one deletes only its keys", async () => {
+test("each master of a Redis Cluster is followed, also across a failover, and a flush of one deletes only its keys", async () => {
+  const buses = await freePorts(4);
   const masters: RedisServer[] = [];
-  for (const bus of await freePorts(3))
+  for (const bus of buses)
     masters.push(
       await startRedis("redis-server", [...SOURCE_OPTIONS, "--cluster-enabled", "yes", "--cluster-port", String(bus)]),
     );
+  const replica = masters.pop() as RedisServer;
   await promisify(execFile)("redis-cli", [
     "--cluster",
     "create",
     ...masters.map((master) => `127.0.0.1:${master.port}`),
     "--cluster-yes",
   ]);
-  for (const { connection } of masters)
-    await eventually(
-      "the cluster",
-      PATIENCE_MS,
-      async () => /cluster_state:ok/.test((await ask(connection, "CLUSTER INFO")) as string) || undefined,
-    );
-  const [first] = masters as [RedisServer];
+  for (const { connection } of masters) await untilReply(connection, "CLUSTER INFO", /cluster_state:ok/);
+  const [first, failing] = masters as [RedisServer, RedisServer];
+  const id = (await ask(failing.connection, "CLUSTER MYID")) as string;
+  for (const [at, master] of masters.entries())
+    await ask(replica.connection, `CLUSTER MEET 127.0.0.1 ${master.port} ${buses[at]}`);
+  await untilReply(replica.connection, "CLUSTER INFO", /cluster_state:ok/);
+  await ask(replica.connection, `CLUSTER REPLICATE ${id}`);
+  await untilReplicated(failing, replica);
   const connections = new ClusterConnections({ seeds: [{ host: "127.0.0.1", port: first.port }] });
   onTestFinished(() => connections.destroy());
   const increment = (keys: number) =>
@@ -222,6 +321,13 @@ test("each master of a Redis Cluster is followed, and a flush of one deletes onl
   await whileCopying(copier, async () => Number(await ask(node, "DBSIZE")) >= 303);
   await increment(200);
   await ask(first.connection, "FLUSHALL");
+  await untilReplicated(failing, replica);
+  await expect(ask(failing.connection, "SHUTDOWN NOSAVE NOW")).rejects.toThrow();
+  await ask(replica.connection, "CLUSTER FAILOVER TAKEOVER");
+  masters[1] = replica;
+  await untilReply(first.connection, "CLUSTER SLOTS", new RegExp(`5461,10922,127.0.0.1,${replica.port}`));
+  await whileCopying(copier, async () => /connected again/.test(copier.output));
+  await connections.refresh();
   await increment(100);
   await copier.signal("SIGKILL");
   await increment(50);
@@ -230,4 +336,8 @@ test("each master of a Redis Cluster is followed, and a flush of one deletes onl
     Object.assign({}, ...(await Promise.all(masters.map((master) => contentsOf(master.port))))),
   );
   expect(await copy(first, "--verify")).toMatchObject(exits(0, /Both sides are equal/));
+  expect(await ask(replica.connection, "INFO stats")).toMatch(/sync_full:0\r/);
+  // A Redis Cluster has only database 0.
+  await Promise.all(["SELECT 1", "SET stray 1"].map((line) => ask(node, line)));
+  expect(await copy(first, "--verify")).toMatchObject(exits(1, /only in the target\): "stray" in database 1/));
 });

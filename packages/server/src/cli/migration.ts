@@ -145,12 +145,15 @@ async function verify(source: Store, target: Store, only: Scope["only"]): Promis
   const startedMs = performance.now();
   const counts = [...(await data.databasesOf(source))].filter(([database]) => (only?.from ?? database) === database);
   const progress = startProgress("verify", data.totalKeys(new Map(counts)));
-  const { keys, differences, hasOtherFunctions } = await follow
+  const { keys, differences, hasOtherFunctions, functionsRefusal, isUnfinished } = await follow
     .verify(source, target, only, (done) => progress.update(done))
     .finally(() => progress.stop());
   let report = `compared ${data.countOfKeys(keys)} ${data.pace(keys, startedMs)}\n${data.describeLeftOut(differences, "different")}`;
   if (hasOtherFunctions)
     report += "different: the target lacks a function library of the source, or has another version of it\n";
+  if (functionsRefusal !== undefined) report += `not compared: the function libraries: ${functionsRefusal}\n`;
+  if (isUnfinished)
+    report += "The target is not ready for clients: its keys do not expire until --finish, or its import, has ended.\n";
   const isEqual = differences.isEmpty && !hasOtherFunctions;
   process.stdout.write(isEqual ? `${report}Both sides are equal.\n` : report);
   return isEqual ? EXIT.ok : EXIT.no;

@@ -31,6 +31,7 @@ interface Topology {
   readonly kind: StoreKind;
   /** The Redis version that the server reports, if it reports one. */
   readonly version: string | undefined;
+  readonly isValkey: boolean;
   /** The leaders of the slots when the store was opened. Empty for a single server. */
   readonly slots: readonly SlotRange[];
 }
@@ -252,9 +253,10 @@ async function topologyOf(address: RespAddress, retrier: Retrier): Promise<Topol
   const greeting = fieldsOf(hello);
   const version = greeting.has("version") ? textOf(greeting.get("version")) : undefined;
   const isSherd = greeting.has("sherd_version");
+  const isValkey = textOf(greeting.get("server")) === "valkey";
   const slots = parseClusterSlots(slotsReply, address.host);
-  if (typeof slots !== "string") return { kind: isSherd ? "sherd" : "cluster", version, slots };
-  if (!isSherd && textOf(greeting.get("mode")) !== "cluster") return { kind: "single", version, slots: [] };
+  if (typeof slots !== "string") return { kind: isSherd ? "sherd" : "cluster", version, isValkey, slots };
+  if (!isSherd && textOf(greeting.get("mode")) !== "cluster") return { kind: "single", version, isValkey, slots: [] };
   const reason = slotsReply instanceof RespError ? slotsReply.message : slots;
   throw new SherdError(
     "SHERD_OPERATION_FAILED",

@@ -8,7 +8,7 @@ import { lockDirectory } from "../../platform/disk/index.ts";
 import { namingFile, type Store } from "../data/index.ts";
 import { type Checkpoint, CheckpointKey, mustBeEmpty, releaseTtls, type Scope, slotsMove } from "../replay/index.ts";
 import { Follower } from "./follower.ts";
-import { layoutOf, type Master, Masters, slotsOfLayout } from "./masters.ts";
+import { layoutOf, type Master, type MasterState, Masters, slotsOfLayout } from "./masters.ts";
 import { StreamSpool } from "./stream-spool.ts";
 import { untilAborted } from "./until-aborted.ts";
 
@@ -49,7 +49,7 @@ export function follow(
       const advice = "Use --start-over to delete its keys first.";
       if (found === undefined) await mustBeEmpty(target, { only, slots: masters.list[index]?.slots }, advice);
     }
-    if ((await masters.replicationFigure(0, "repl_backlog_size")) < BACKLOG_BYTES_MIN)
+    if ((await masters.stateOf(0)).backlogBytes < BACKLOG_BYTES_MIN)
       notify(
         "The source has a small backlog, so an interruption may need a new full copy. Raise it with CONFIG SET repl-backlog-size.\n",
       );
@@ -191,12 +191,15 @@ function followerOf(options: FollowOptions, key: CheckpointKey, index: number, m
       : { layout: layoutOf(master as Master), masters: masters.list.length, databases };
   if (recorded !== undefined && recorded.layout !== source.layout) throw slotsMove();
   const name = master === undefined ? `master ${index + 1}` : addressName(master.address);
-  const address = masters && (() => ({ ...masters.store.address, ...masters.list[index]?.address }));
+  const access = masters && {
+    address: () => ({ ...masters.store.address, ...masters.list[index]?.address }),
+    state: () => masters.stateOf(index),
+  };
   const spool = new StreamSpool(join(options.spoolDirectory, `master-${index}`));
   const scope = { only, slots: slotsOfLayout(source.layout) };
   return {
     name,
-    follower: new Follower(key, spool, { name, scope, skipsUnsupported, notify, timeoutMs, source, address }),
+    follower: new Follower(key, spool, { name, scope, skipsUnsupported, notify, timeoutMs, source, master: access }),
   };
 }
 
@@ -210,18 +213,21 @@ async function catchUp(
     while (!isDone()) await sleep(POLL_MS, undefined, { signal });
   };
   if (masters === undefined) return until(() => followers.every(({ isIdle }) => isIdle));
-  const reach = async (): Promise<number[]> => {
+  const reach = async (): Promise<MasterState[]> => {
     await until(() => followers.every(({ isStreaming }) => isStreaming));
-    const goals = await Promise.all(
-      followers.map((_, index) => masters.replicationFigure(index, "master_repl_offset")),
+    const goals = await Promise.all(followers.map((_, index) => masters.stateOf(index)));
+    await until(() =>
+      followers.every(({ appliedOffset = -1 }, at) => appliedOffset >= (goals[at] as MasterState).offset),
     );
-    await until(() => followers.every(({ appliedOffset = -1 }, index) => appliedOffset >= (goals[index] as number)));
     return goals;
   };
-  const goals = await reach();
-  await sleep(QUIET_MS, undefined, { signal });
+  // The watches hold what they see in memory, so they begin when the lag is gone.
   await reach();
+  const watches = followers.map((follower) => follower.watchWrites());
+  const before = await reach();
+  await sleep(QUIET_MS, undefined, { signal });
+  const after = await reach();
   await masters.refresh();
-  if (followers.some(({ lastWriteOffset }, index) => lastWriteOffset > (goals[index] as number)))
+  if (watches.some((watch, at) => watch.hasClientWrites(before[at] as MasterState, after[at] as MasterState)))
     throw stopped("Clients still write to the source. Stop them and run the command again, or go on with --follow.");
 }

@@ -13,9 +13,11 @@ import {
 import { sentence } from "../target/types.ts";
 import { LagClock } from "./lag.ts";
 import { LinkLost, MasterLink, type Position } from "./master-link.ts";
+import type { MasterState } from "./masters.ts";
 import { SpoolApplier } from "./spool-applier.ts";
 import type { StreamSpool } from "./stream-spool.ts";
 import { untilAborted } from "./until-aborted.ts";
+import { WriteWatch } from "./write-watch.ts";
 
 const ACK_INTERVAL_MS = 1_000;
 /** A short pause keeps the gap within the source's backlog. */
@@ -24,11 +26,17 @@ const RECONNECT_DELAY_MS = 200;
 const SNAPSHOT_DELAY_MS = 2_000;
 const SNAPSHOT_DELAY_MS_MAX = 60_000;
 
+/** Both refer to the current master, which a failover changes. */
+interface MasterAccess {
+  address(): RespAddress;
+  state(): Promise<MasterState>;
+}
+
 export interface FollowerOptions extends ReplayOptions {
   /** What the checkpoint records about the source. */
   readonly source: SourcePart;
-  /** The master's address, which a failover changes. Without it, only the spool is applied. */
-  readonly address: (() => RespAddress) | undefined;
+  /** Without it, only the spool is applied. */
+  readonly master: MasterAccess | undefined;
   /** How long the source may be unreachable. */
   readonly timeoutMs: number;
 }
@@ -50,7 +58,7 @@ export class Follower {
   #linkState: "connecting" | "snapshot" | "streaming" = "connecting";
   /** The first failure since the link last worked. */
   #outage: { readonly sinceMs: number; cause: string } | undefined;
-  #snapshotOffset = 0;
+  #watch: WriteWatch | undefined;
   /** The snapshots that were begun since the last one that arrived whole. */
   #failedSnapshots = 0;
 
@@ -58,7 +66,7 @@ export class Follower {
   constructor(key: CheckpointKey, spool: StreamSpool, options: FollowerOptions) {
     this.key = key;
     this.#spool = spool;
-    this.#options = options;
+    this.#options = { ...options, onWrite: (words, offset) => this.#watch?.note(words, offset) };
   }
 
   /** The offset up to which the target has the source's writes, or undefined while it lacks a whole snapshot. */
@@ -70,8 +78,10 @@ export class Follower {
     return this.#spool.position?.offset ?? 0;
   }
 
-  get lastWriteOffset(): number {
-    return this.#applying?.applier.replayer?.lastWriteOffset ?? 0;
+  /** The result gets the commands that are applied from now on. */
+  watchWrites(): WriteWatch {
+    this.#watch = new WriteWatch();
+    return this.#watch;
   }
 
   /** Everything in the spool has been applied, except for a command or a transaction that is not complete. */
@@ -116,7 +126,7 @@ export class Follower {
     const { signal } = this.#stopped;
     try {
       await this.#resume();
-      if (this.#options.address === undefined) await untilAborted(signal);
+      if (this.#options.master === undefined) await untilAborted(signal);
       while (!signal.aborted) await this.#connectAndReceive().catch((error: unknown) => this.#awaitRetry(error));
     } catch (error) {
       if (!signal.aborted) throw error;
@@ -131,15 +141,18 @@ export class Follower {
   async #resume(): Promise<void> {
     const spool = this.#spool;
     const { run = "", phase, offset = 0, source } = this.key.current ?? {};
-    if (phase === "replaying" && !spool.has(run, offset))
+    if (phase === "replaying" && !spool.has(run, offset)) {
+      const { name, master, notify } = this.#options;
+      if (master === undefined)
+        notify(`${name}: the spool has nothing of this copy, so only the target's keys remain.\n`);
       await spool.begin(run, { replicationId: source?.replicationId ?? "?", offset });
+    }
     if (!spool.has(run, offset) || (phase !== "replaying" && !spool.hasSnapshot)) return spool.clear();
     this.#lag.arrived(this.receivedOffset, performance.now());
     this.#startApplying(undefined);
   }
 
   #startApplying(first: Checkpoint | undefined): void {
-    this.#snapshotOffset = (first ?? (this.key.current as Checkpoint)).offset;
     const controller = new AbortController();
     const applier = new SpoolApplier(this.key, this.#spool, this.#options, controller.signal);
     const done = applier
@@ -156,8 +169,9 @@ export class Follower {
     this.#applying = { applier, stop };
   }
 
+  /** Until the snapshot has been loaded, the target may lack any write. */
   #acknowledge(): void {
-    if (this.isStreaming) this.#link?.acknowledge(this.appliedOffset ?? this.#snapshotOffset);
+    if (this.isStreaming) this.#link?.acknowledge(this.appliedOffset ?? 0);
   }
 
   async #awaitRetry(error: unknown): Promise<void> {
@@ -176,7 +190,7 @@ export class Follower {
   }
 
   async #connectAndReceive(): Promise<void> {
-    const address = (this.#options.address as () => RespAddress)();
+    const address = (this.#options.master as MasterAccess).address();
     const link = new MasterLink(address);
     this.#link = link;
     const timer = setInterval(() => this.#acknowledge(), ACK_INTERVAL_MS);
@@ -199,11 +213,19 @@ export class Follower {
     }
   }
 
+  /** Whether the master has all writes that the copier has received. The target must have a whole snapshot. */
+  async #continuesHistory({ replicationId }: Position): Promise<boolean> {
+    const { offset, source } = this.key.current as Checkpoint;
+    const known = this.#spool.position ?? { replicationId: source?.replicationId, offset };
+    if (known.replicationId === replicationId) return true;
+    const { inherited } = await (this.#options.master as MasterAccess).state();
+    return inherited.replicationId === known.replicationId && inherited.offset >= known.offset;
+  }
+
   async #receiveSnapshot(link: MasterLink, start: Position, name: string): Promise<void> {
-    const known = this.#spool.position?.replicationId ?? this.key.current?.source?.replicationId;
     if (this.key.current?.phase === "replaying") {
       // The source may have restarted without its data. Then the target has the only copy.
-      if (known !== start.replicationId) throw historyLost(name);
+      if (!(await this.#continuesHistory(start))) throw historyLost(name);
       this.#options.notify(
         `${name} no longer has the missed writes in its backlog (repl-backlog-size), so all keys are copied again.\n`,
       );
@@ -235,5 +257,5 @@ class Failure extends Error {}
 const historyLost = (name: string): SherdError =>
   new SherdError(
     "SHERD_REPLAY_STOPPED",
-    `${name} cannot continue its earlier stream, because it has restarted or is another server. The target is unchanged. --start-over replaces its keys with those that the source has now, and --finish --without-source keeps them.`,
+    `${name} cannot continue its earlier stream, because it has restarted, is another server, or has taken over without the latest writes. The target is unchanged. --start-over replaces its keys with those that the source has now, and --finish --without-source keeps them.`,
   );

@@ -3,6 +3,7 @@ import { SherdError } from "../../core/base/index.ts";
 import { type Store, textOf } from "../data/index.ts";
 import { type Scope, slotsMove } from "../replay/index.ts";
 import { sentence } from "../target/types.ts";
+import type { Position } from "./master-link.ts";
 
 /** One master of the source. */
 export interface Master {
@@ -10,6 +11,22 @@ export interface Master {
   /** Undefined for a single server. */
   readonly slots: Scope["slots"];
 }
+
+/** What INFO says about a master at one moment. */
+export interface MasterState {
+  /** The end of its replication stream. */
+  readonly offset: number;
+  readonly backlogBytes: number;
+  /** The keys and hash fields that have expired or were evicted since its start. */
+  readonly removed: number;
+  /** The address in --from may be that of a replica. */
+  readonly isReplica: boolean;
+  /** How far it has followed the previous master's stream, before it took over. */
+  readonly inherited: Position;
+}
+
+/** Redis counts hash fields under the third name, and Valkey under the fourth. */
+const REMOVAL_COUNTERS = ["expired_keys", "evicted_keys", "expired_subkeys", "expired_fields"];
 
 /** Describes a master's slots. The text stays the same when a replica takes over. */
 export const layoutOf = ({ slots }: Pick<Master, "slots">): string =>
@@ -70,16 +87,22 @@ export class Masters {
     }
   }
 
-  /** A number from INFO replication of one master. */
-  async replicationFigure(index: number, name: "master_repl_offset" | "repl_backlog_size"): Promise<number> {
+  async stateOf(index: number): Promise<MasterState> {
     const ask = () =>
-      this.store.withConnection((this.list[index] as Master).address, (connection) =>
-        connection.call(["INFO", "replication"]),
-      );
+      this.store.withConnection((this.list[index] as Master).address, (connection) => connection.call(["INFO"]));
     const reply = await this.store.retry(ask);
-    const figure = new RegExp(`^${name}:(\\d+)`, "m").exec(textOf(reply))?.[1];
-    if (figure !== undefined) return Number(figure);
-    const reason = reply instanceof RespError ? reply.message : `it has no ${name}`;
-    throw new SherdError("SHERD_FOLLOW_REFUSED", `INFO replication at ${this.store.name}: ${sentence(reason)}`);
+    const field = (name: string): string | undefined => new RegExp(`^${name}:(\\S+)`, "m").exec(textOf(reply))?.[1];
+    const number = (name: string): number => Number(field(name) ?? 0);
+    if (field("master_repl_offset") === undefined) {
+      const reason = reply instanceof RespError ? reply.message : "it has no master_repl_offset";
+      throw new SherdError("SHERD_FOLLOW_REFUSED", `INFO at ${this.store.name}: ${sentence(reason)}`);
+    }
+    return {
+      offset: number("master_repl_offset"),
+      backlogBytes: number("repl_backlog_size"),
+      removed: REMOVAL_COUNTERS.reduce((sum, name) => sum + number(name), 0),
+      isReplica: field("role") !== "master",
+      inherited: { replicationId: field("master_replid2") ?? "", offset: number("second_repl_offset") - 1 },
+    };
   }
 }

@@ -18,7 +18,7 @@ import {
   type Value,
   withFieldExpiry,
 } from "../data/index.ts";
-import { isCheckpointKey, releasedTime, type Scope } from "../replay/index.ts";
+import { CHECKPOINT_PREFIX, isCheckpointKey, releasedTime, type Scope } from "../replay/index.ts";
 
 /** A key that differs may just be on its way, so it is compared again this often, at this interval. */
 const RECHECKS = 3;
@@ -35,7 +35,14 @@ export interface Verified {
   /** The keys that differ, by the kind of difference. */
   readonly differences: LeftOut;
   hasOtherFunctions: boolean;
+  /** Why the function libraries were not compared, if they were not. */
+  functionsRefusal: string | undefined;
+  /** The target still has the checkpoint and the long TTLs of a copy or an import that has not been finished. */
+  readonly isUnfinished: boolean;
 }
+
+/** Undefined for a side that has no keys in the database, and so may not even have that database. */
+type Side = Reader | undefined;
 
 /** What one side has under a key. */
 type Summary = { readonly digest: string; readonly expiresAtMs: number | undefined } | { readonly unreadable: string };
@@ -47,50 +54,60 @@ export async function verify(
   only: Scope["only"],
   onProgress: (keys: number) => void,
 ): Promise<Verified> {
-  const result: Verified = { keys: 0, differences: new LeftOut(), hasOtherFunctions: false };
-  const all = async (): Promise<number[]> => [
-    ...new Set([...(await databasesToRead(source)), ...(await databasesToRead(target))]),
-  ];
-  for (const { from, to } of only === undefined
-    ? (await all()).map((database) => ({ from: database, to: database }))
-    : [only]) {
-    const stores = [await source.openDatabase(from), await target.openDatabase(to)] as const;
+  const checkpoints = ["0", "import"].map((suffix) => Buffer.from(CHECKPOINT_PREFIX + suffix));
+  const isUnfinished = (await Promise.all(checkpoints.map((key) => target.call(key, ["EXISTS", key])))).includes(1);
+  const [wanted, found] = [await readFunctions(source), await readFunctions(target)];
+  const libraries = new Set(found.texts.map(textOf));
+  const result: Verified = {
+    keys: 0,
+    differences: new LeftOut(),
+    hasOtherFunctions: wanted.texts.some((text) => !libraries.has(textOf(text))),
+    functionsRefusal: wanted.refusal ?? found.refusal,
+    isUnfinished,
+  };
+  const [inSource, inTarget] =
+    only === undefined ? [await databasesToRead(source), await databasesToRead(target)] : [[only.from], [only.to]];
+  const all = [...new Set([...inSource, ...inTarget])].map((database) => ({ from: database, to: database }));
+  for (const { from, to } of only === undefined ? all : [only]) {
+    const opened: Store[] = [];
+    const open = async (store: Store, database: number, existing: readonly number[]): Promise<Side> => {
+      if (!existing.includes(database)) return undefined;
+      opened.push(await store.openDatabase(database));
+      return new Reader(await Source.open(opened.at(-1) as Store));
+    };
     try {
-      const readers = [new Reader(await Source.open(stores[0])), new Reader(await Source.open(stores[1]))] as const;
-      await new DatabaseComparison(...readers, result).run(onProgress);
+      const sides = [await open(source, from, inSource), await open(target, to, inTarget)] as const;
+      await new DatabaseComparison(from, ...sides, result).run(onProgress);
     } finally {
-      for (const store of stores) store.destroy();
+      for (const store of opened) store.destroy();
     }
   }
-  const libraries = async (store: Store): Promise<Set<string>> =>
-    new Set((await readFunctions(store)).texts.map(textOf));
-  const [wanted, found] = [await libraries(source), await libraries(target)];
-  result.hasOtherFunctions = [...wanted].some((text) => !found.has(text));
   return result;
 }
 
 class DatabaseComparison {
-  readonly #source: Reader;
-  readonly #target: Reader;
+  readonly #database: number;
+  readonly #source: Side;
+  readonly #target: Side;
   readonly #result: Verified;
   #suspects: (KeyName & { readonly reason: string })[] = [];
 
-  constructor(source: Reader, target: Reader, result: Verified) {
+  constructor(database: number, source: Side, target: Side, result: Verified) {
+    this.#database = database;
     this.#source = source;
     this.#target = target;
     this.#result = result;
   }
 
   async run(onProgress: (keys: number) => void): Promise<void> {
-    const { store } = this.#source.source;
-    await scanAllKeys(store, async (keys) => {
+    await scan(this.#source, async (keys) => {
       await this.#compare(keys);
       this.#result.keys += keys.length;
       onProgress(this.#result.keys);
     });
     const reported = new Set(this.#suspects.map(({ key }) => textOf(key)));
-    await scanAllKeys(this.#target.source.store, async (keys) => {
-      const replies = await Promise.all(keys.map((key) => store.call(key, ["EXISTS", key])));
+    await scan(this.#target, async (keys) => {
+      const replies = await Promise.all(keys.map(async (key) => this.#source?.source.store.call(key, ["EXISTS", key])));
       await this.#compare(keys.filter((key, at) => replies[at] !== 1 && !reported.has(textOf(key))));
     });
     for (let round = 0; round < RECHECKS && this.#suspects.length > 0; round += 1) {
@@ -105,17 +122,21 @@ class DatabaseComparison {
     const keys = given.filter((key) => !isCheckpointKey(key));
     const nowMs = Date.now();
     const [wanted, found] = await Promise.all([
-      summariesOf(this.#source, keys, nowMs),
-      summariesOf(this.#target, keys, nowMs),
+      summariesOf(this.#source, keys, nowMs, false),
+      summariesOf(this.#target, keys, nowMs, this.#result.isUnfinished),
     ]);
     for (const key of keys) {
       const reason = differenceOf(wanted.get(textOf(key)), found.get(textOf(key)));
       if (reason === undefined) continue;
-      const suspect = { database: this.#source.source.store.database, key, reason };
+      const suspect = { database: this.#database, key, reason };
       if (this.#suspects.length < SUSPECTS_MAX) this.#suspects.push(suspect);
       else this.#result.differences.add(suspect);
     }
   }
+}
+
+async function scan(side: Side, take: (keys: readonly Uint8Array[]) => Promise<void>): Promise<void> {
+  if (side !== undefined) await scanAllKeys(side.source.store, take);
 }
 
 function differenceOf(wanted: Summary | undefined, found: Summary | undefined): string | undefined {
@@ -129,17 +150,22 @@ function differenceOf(wanted: Summary | undefined, found: Summary | undefined): 
 }
 
 /** A key that has expired counts as missing, although a target that is following keeps it until the source deletes it. */
-async function summariesOf(reader: Reader, keys: readonly Uint8Array[], nowMs: number): Promise<Map<string, Summary>> {
+async function summariesOf(
+  reader: Side,
+  keys: readonly Uint8Array[],
+  nowMs: number,
+  holdsTtls: boolean,
+): Promise<Map<string, Summary>> {
   const summaries = new Map<string, Summary>();
   const add = ({ key, value, expiresAtMs: stored }: DataRecord): void => {
-    const expiresAtMs = stored && releasedTime(stored);
-    const plain = comparable(value);
+    const expiresAtMs = holdsTtls ? stored && releasedTime(stored) : stored;
+    const plain = comparable(value, holdsTtls);
     if (expiresAtMs === undefined || expiresAtMs > nowMs)
       summaries.set(textOf(key), { digest: digestOf(plain, nowMs), expiresAtMs });
     disposeValue(plain);
     disposeValue(value);
   };
-  await reader.read(keys, {
+  await reader?.read(keys, {
     take: async (records) => records.forEach(add),
     leaveOut: async ({ key, reason }) => void summaries.set(textOf(key), { unreadable: reason }),
   });
@@ -147,12 +173,12 @@ async function summariesOf(reader: Reader, keys: readonly Uint8Array[], nowMs: n
 }
 
 /** Removes what may differ between two equal values. */
-function comparable(value: Value): Value {
+function comparable(value: Value, holdsTtls: boolean): Value {
   if (!(value instanceof ChunkedValue)) {
     const isHyperLogLog = value.length >= CACHED_COUNT[1] && textOf(value.subarray(0, 4)) === "HYLL";
     return isHyperLogLog ? Buffer.from(value).fill(0, ...CACHED_COUNT) : value;
   }
-  if (value.type !== "hash" || value.widestItem === 2) return value;
+  if (!holdsTtls || value.type !== "hash" || value.widestItem === 2) return value;
   const released = new ChunkedValue("hash");
   for (const field of value.items())
     released.add(withFieldExpiry(field.slice(0, 2), releasedTime(fieldExpiryOf(field))));

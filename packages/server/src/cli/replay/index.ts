@@ -15,5 +15,6 @@ export { releasedTime, releaseTtls, TtlHolder } from "./held-ttls.ts";
 export { readSnapshot, replayFile, survey } from "./import-redis.ts";
 export { clearIfNeeded, describeUnsupported, loadSnapshot, mustBeEmpty, mustBeSupported } from "./load.ts";
 export { Replayer, type ReplayOptions } from "./replayer.ts";
-export { databaseIn, isCheckpointKey, type Scope } from "./scope.ts";
+export { keyword } from "./rewrite.ts";
+export { CHECKPOINT_PREFIX, databaseIn, isCheckpointKey, type Scope } from "./scope.ts";
 export { slotsMove } from "./translator.ts";

@@ -1,5 +1,7 @@
 import { RespError } from "@sherd/client";
 import { SherdError } from "../../core/base/index.ts";
+import type { RdbTarget } from "../../core/rdb/index.ts";
+import type { Store } from "../data/index.ts";
 import { CommandParser, InvalidCommand } from "../rdb/index.ts";
 import { describeBytes, sentence } from "../target/types.ts";
 import type { Checkpoint, CheckpointKey } from "./checkpoint.ts";
@@ -23,6 +25,14 @@ export interface ReplayOptions {
   /** What the target cannot take is left out, instead of stopping the work. */
   readonly skipsUnsupported: boolean;
   readonly notify: (line: string) => void;
+  /** Gets each command of the source that concerns the target once that has it, with the offset after it. */
+  readonly onWrite?: (words: readonly Uint8Array[], offset: number) => void;
+}
+
+/** sherd reads the encodings of both vendors. */
+function encodingsOf({ topology: { kind, version, isValkey } }: Store): RdbTarget {
+  if (isValkey) return "valkey";
+  return kind !== "sherd" && version?.startsWith("7.0.") === true ? "any" : "redis";
 }
 
 /** A command of the source, with the source's state after it. */
@@ -40,8 +50,6 @@ interface Step {
 export class Replayer {
   /** The commands on keys that this process has applied. */
   commands = 0;
-  /** The offset after the last such command that was not a deletion. */
-  lastWriteOffset = 0;
   /** Fields that go into every checkpoint. */
   fields: Partial<Checkpoint> = {};
   readonly #key: CheckpointKey;
@@ -60,7 +68,7 @@ export class Replayer {
     this.#options = options;
     this.#holder = new TtlHolder(held);
     this.#parser = new CommandParser(offset);
-    this.#translator = new Translator(options.scope, this.#holder, database);
+    this.#translator = new Translator(options.scope, this.#holder, database, encodingsOf(key.store));
     this.#omissions = omissions;
   }
 
@@ -136,7 +144,8 @@ export class Replayer {
     );
     if (result instanceof RespError) return this.#commitInParts(steps, result);
     this.commands += run.length;
-    this.lastWriteOffset = run.findLast(({ action }) => !action.isDeletion)?.offset ?? this.lastWriteOffset;
+    for (const { action, words, offset } of steps)
+      if (action.kind !== "nothing") this.#options.onWrite?.(words, offset);
     for (const [at, reply] of result.entries())
       if (reply instanceof RespError) this.#omit(run[at] as Step, `failed at the target: ${sentence(reply.message)}`);
   }

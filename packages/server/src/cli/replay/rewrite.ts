@@ -1,5 +1,14 @@
 import { arityFits, commandByName, shardCommandOf } from "../../core/execution/commands/index.ts";
-import { decodeValue, encodeValue, InvalidRdb, openPayload, payloadTypeOf, toExpiryMs } from "../../core/rdb/index.ts";
+import {
+  decodeValue,
+  encodeValue,
+  InvalidRdb,
+  openPayload,
+  payloadTypeOf,
+  type RdbTarget,
+  toExpiryMs,
+  withoutPause,
+} from "../../core/rdb/index.ts";
 import { type Command, disposeValue, textOf, type Value, type Word } from "../data/index.ts";
 import { sourceOf, ValueCollector } from "../rdb/index.ts";
 import type { Held, TtlHolder } from "./held-ttls.ts";
@@ -44,7 +53,7 @@ function ttlOptions(options: Words, of: keyof Held, hold: Hold): Word[] {
   return [];
 }
 
-type Rewrite = (words: Words, hold: Hold) => Command | Promise<Command>;
+type Rewrite = (words: Words, hold: Hold, target: RdbTarget) => Command | Promise<Command>;
 const part = (words: Words, at: number): Uint8Array => words[at] ?? new Uint8Array(0);
 
 const expire =
@@ -95,19 +104,21 @@ function trimStream(words: Words): Command {
 }
 
 /** The payload is encoded again, because it may have field TTLs, or an encoding that the target does not know. */
-async function restore(words: Words, hold: Hold): Promise<Command> {
+async function restore(words: Words, hold: Hold, target: RdbTarget): Promise<Command> {
   const payload = openPayload(part(words, 3), true);
   if (payload === undefined) throw new Unsupported("RESTORE has a payload of an unknown version");
+  let collector: ValueCollector | undefined;
   let value: Value;
   try {
-    const collector = new ValueCollector(payloadTypeOf(payload), true, (ms) => hold(ms, "field"));
-    decodeValue(payload, collector);
+    collector = new ValueCollector(payloadTypeOf(payload), true, (ms) => hold(ms, "field"));
+    withoutPause(decodeValue(payload, collector));
     if (collector.problem !== undefined) throw new Unsupported(collector.problem);
     value = await collector.finish();
   } catch (error) {
+    collector?.dispose();
     throw error instanceof InvalidRdb ? new Unsupported(error.message) : error;
   }
-  const encoded = encodeValue(sourceOf(value, Date.now()), "redis");
+  const encoded = encodeValue(sourceOf(value, Date.now()), target);
   disposeValue(value);
   const form = words.slice(4).some((word) => keyword(word) === "absttl") ? "pxat" : "px";
   const time = textOf(words[2]) === "0" ? "0" : heldTime(form, words[2], "key", hold);
@@ -138,11 +149,11 @@ const REWRITES: ReadonlyMap<string, Rewrite> = new Map<string, Rewrite>([
 ]);
 
 /** Returns the command for the target. `name` is its first word in lower case. Throws Unsupported. */
-export function rewrite(name: string, words: Words, hold: Hold): Command | Promise<Command> {
+export function rewrite(name: string, words: Words, hold: Hold, target: RdbTarget): Command | Promise<Command> {
   const named = commandByName(part(words, 0));
   const spec = named && shardCommandOf(named, words.slice(1, 2));
   if (spec === undefined || spec.opcode === 0) throw new Unsupported(`sherd has no command ${name.toUpperCase()}`);
   if (!arityFits(spec, words.length - 1))
     throw new Unsupported(`${name.toUpperCase()} has a wrong number of arguments`);
-  return REWRITES.get(name)?.(words, hold) ?? words;
+  return REWRITES.get(name)?.(words, hold, target) ?? words;
 }

@@ -1,6 +1,9 @@
 import { encodeCommand } from "@sherd/client";
 import fc from "fast-check";
 import { expect, test } from "vitest";
+import { latin1Bytes } from "../../core/base/index.ts";
+import { encodeValue, type RdbTarget } from "../../core/rdb/index.ts";
+import { sealed } from "../../core/rdb/testing/payloads.ts";
 import { bytesOf, textOf } from "../data/replies.ts";
 import { CommandParser, InvalidCommand } from "../rdb/index.ts";
 import { releasedTime, TtlHolder } from "./held-ttls.ts";
@@ -64,6 +67,23 @@ test("a master of a cluster flushes only its slots, and may not receive others",
 
 test("a key beyond the limit is unsupported", async () => {
   expect(await translated(`mset a 1 ${"k".repeat(16_385)} 2`)).toBe("a key is longer than 16 KiB");
+});
+
+test.each<[RdbTarget, number, RdbTarget]>([
+  ["valkey", 80, "redis"],
+  ["valkey", 6, "redis"],
+  ["valkey", 80, "valkey"],
+  ["redis", 12, "valkey"],
+])("RESTORE of field TTLs from %s, with version %d, is encoded for %s", async (source, version, target) => {
+  const name = latin1Bytes("f");
+  const payloadOf = (expiresAtMs: number, vendor: RdbTarget): Uint8Array =>
+    encodeValue(
+      { type: "hash", count: 1, earliestExpiryMs: expiresAtMs, fields: [{ name, value: name, expiresAtMs }] },
+      vendor,
+    );
+  const words = [...["restore", "k", "0"].map(bytesOf), sealed(payloadOf(5_000, source).subarray(0, -10), version)];
+  const action = await new Translator({ only: undefined }, new TtlHolder(), 0, target).next({ words, end: 0 });
+  expect(action.kind === "command" ? action.command[3] : action).toEqual(payloadOf(HELD, target));
 });
 
 test("a held time is released to itself, and a far one is left alone", () => {

@@ -1,4 +1,5 @@
 import { DATABASES, SherdError } from "../../core/base/index.ts";
+import type { RdbTarget } from "../../core/rdb/index.ts";
 import { type Command, textOf } from "../data/index.ts";
 import type { LoggedCommand } from "../rdb/index.ts";
 import type { TtlHolder } from "./held-ttls.ts";
@@ -10,7 +11,7 @@ import { mustBeValid } from "./validate.ts";
 export type Action =
   | { readonly kind: "nothing" }
   /** A command that runs in a transaction with the checkpoint. */
-  | { readonly kind: "command"; readonly database: number; readonly command: Command; readonly isDeletion: boolean }
+  | { readonly kind: "command"; readonly database: number; readonly command: Command }
   /** A command on functions or scripts. It runs by itself, and may run twice. */
   | { readonly kind: "code"; readonly command: Command }
   /** A flush by one master of a cluster. It runs by itself, and may run twice. */
@@ -20,8 +21,6 @@ export type Action =
 const NOTHING: Action = { kind: "nothing" };
 /** These change no data. The last two are about the idempotent producers of a stream, which sherd does not have. */
 const IGNORED = new Set(["ping", "replconf", "publish", "spublish", "xidmprecord", "xcfgset"]);
-/** The source also logs these when keys and fields expire. */
-const DELETIONS = new Set(["del", "unlink", "hdel"]);
 
 /** Follows the source's log, and tells what each command means for the target. */
 export class Translator {
@@ -30,8 +29,11 @@ export class Translator {
   isInTransaction = false;
   readonly #scope: Scope;
   readonly #holder: TtlHolder;
+  readonly #target: RdbTarget;
 
-  constructor(scope: Scope, holder: TtlHolder, database: number) {
+  /** `target` chooses the encodings for the payloads of RESTORE. */
+  constructor(scope: Scope, holder: TtlHolder, database: number, target: RdbTarget = "redis") {
+    this.#target = target;
     this.#scope = scope;
     this.#holder = holder;
     this.database = database;
@@ -64,16 +66,15 @@ export class Translator {
     if (name === "restore-asking" && scope.slots !== undefined) throw slotsMove();
     if (name === "flushall") return this.#flush(scope.only?.to);
     const database = databaseIn(scope, this.database);
-    const isDeletion = DELETIONS.has(name);
     const action = (command: Command | undefined): Action =>
-      database === undefined || command === undefined ? NOTHING : { kind: "command", database, command, isDeletion };
+      database === undefined || command === undefined ? NOTHING : { kind: "command", database, command };
     if (scope.only !== undefined && (name === "move" || name === "copy" || name === "swapdb"))
       return action(withinOneDatabase(name, words, this.database, scope.only.from));
     if (database === undefined) return NOTHING;
     if (!(database < DATABASES)) throw new Unsupported(`only databases 0 to ${DATABASES - 1} are supported`);
     if (name === "flushdb") return this.#flush(database);
     if (name === "swapdb") return action(words);
-    const command = rewrite(name, words, this.#holder.hold);
+    const command = rewrite(name, words, this.#holder.hold, this.#target);
     return command instanceof Promise ? command.then(action) : action(command);
   }
 
@@ -83,7 +84,7 @@ export class Translator {
     const only = database === undefined ? undefined : { from: database, to: database };
     if (slots !== undefined) return { kind: "flush", scope: { only, slots } };
     const command = [database === undefined ? "flushall" : "flushdb"];
-    return { kind: "command", database: database ?? 0, command, isDeletion: false };
+    return { kind: "command", database: database ?? 0, command };
   }
 }
 
