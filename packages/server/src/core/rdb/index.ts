@@ -14,7 +14,6 @@
  */
 export { InvalidRdb, RDB_TARGETS, type RdbTarget, Type as RdbType, type Vendor } from "./format.ts";
 export { type Decoding, RdbInput, withoutPause } from "./input.ts";
-export { LZF_RATIO_MAX } from "./lzf.ts";
 export {
   decodeFunctions,
   decodeValue,
@@ -27,6 +26,5 @@ export {
 } from "./payload.ts";
 export { PlainPayloadWriter, sizeOfPlainPayload } from "./plain-payload.ts";
 export { type FileVisitor, isRdb, type KeyHeader, MAGIC_BYTES, readFile } from "./read-file.ts";
-export { valueTypeOf } from "./read-value.ts";
 export * from "./value.ts";
 export { RdbFileWriter } from "./write-file.ts";

@@ -26,5 +26,6 @@ test("the size of a plain payload includes what its strings expand to, and is un
     for (let end = 0; end <= payload.length - 10; end += 1)
       expect(sizeOfPlainPayload(payload.subarray(0, end))).toBeUndefined();
   }
-  expect(sizeOfPlainPayload(encodeValue({ type: "string", length: 0, pieces: [] }, "redis"))).toBeUndefined();
+  const zeros = encodeValue({ type: "string", length: 9_000, pieces: [new Uint8Array(9_000)] }, "redis");
+  expect(sizeOfPlainPayload(zeros)).toEqual({ strings: 1, bytes: 9_000 });
 });

@@ -46,7 +46,9 @@ export interface PlainSize {
 /** Adds up the lengths in a payload without decoding it. Returns undefined for another encoding or a malformed payload. */
 export function sizeOfPlainPayload(payload: Uint8Array): PlainSize | undefined {
   const type = payload[0];
-  if (type !== Type.hash && type !== Type.list && type !== Type.set && type !== Type.zset) return undefined;
+  const isString = type === Type.string;
+  if (!isString && type !== Type.hash && type !== Type.list && type !== Type.set && type !== Type.zset)
+    return undefined;
   let at = 1;
   /** NaN stands for any error, and ends the loop below. */
   const readLength = (): number => {
@@ -57,7 +59,7 @@ export function sizeOfPlainPayload(payload: Uint8Array): PlainSize | undefined {
     for (let byte = 0; byte < 4; byte += 1) length = length * 256 + (payload[at++] ?? Number.NaN);
     return length;
   };
-  const strings = readLength() * (type === Type.hash ? 2 : 1);
+  const strings = isString ? 1 : readLength() * (type === Type.hash ? 2 : 1);
   let bytes = 0;
   for (let read = 0; read < strings && at < payload.length; read += 1) {
     const prefix = payload[at] as number;

@@ -6,7 +6,7 @@ import {
   VALUE_BYTES_MAX,
 } from "../../base/index.ts";
 import { valueKeyPositions } from "./costs.ts";
-import { RESTORE_OPCODE, restoredBytesAtMost } from "./serialization/limits.ts";
+import { estimatedRestoredBytes, RESTORE_OPCODE } from "./serialization/limits.ts";
 import { costsIn, movesValues, workAtMost } from "./transaction-costs.ts";
 import type { CommandSpec, TransactionBody } from "./types.ts";
 import { lastKey } from "./validate.ts";
@@ -33,7 +33,7 @@ export function estimatedCostOf(
   level: Level,
 ): number {
   if (spec.commandsIn !== undefined) return costOfTransaction(spec.commandsIn(args), slot, args, lengths, level);
-  if (spec.opcode === RESTORE_OPCODE) return restoredBytesAtMost(args[2] as Uint8Array);
+  if (spec.opcode === RESTORE_OPCODE) return estimatedRestoredBytes(args[2] as Uint8Array);
   // A collection's head row is short at any size, and the pages that the command will touch cannot be predicted.
   if (spec.isOnCollection === true) return 0;
   const values = valueKeyPositions(spec, args);

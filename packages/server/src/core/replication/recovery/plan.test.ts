@@ -107,23 +107,23 @@ test.each([
   expect(planRecovery([survey(0)], names, NEW_ID)).toContain(reason);
 });
 
-test.each<[string, (map: Record<string, any>) => unknown]>([
-  ["a recovery", (map) => (map["recovery"] = null)],
-  ["a recovery", (map) => delete map["recovery"].forced],
-  ["a recovery", (map) => (map["recovery"].term = "9")],
-  ["a recovery", (map) => (map["recovery"].emptied = [{ from: 5, to: 16_384 }])],
-  ["a recovery", (map) => (map["recovery"].version += 1)],
-  ["a recovery", (map) => delete map["coordinator"]],
-  ["shards", (map) => (map["shards"][0].replicas = [null])],
-  ["shards", (map) => delete map["metaReplicas"]],
-  ["shards", (map) => map["slotlessShards"].push(map["slotlessShards"][0])],
-  ["slots", (map) => (map["shards"][0].slots[0].from = 1)],
-  ["slots", (map) => (map["layout"] = [{ from: 0, to: 16_383, group: 9, epoch: 1 }])],
-  ["nodes", (map) => delete map["nodes"][0].addresses],
-])("a plan with %s that cannot be read is rejected (%#)", (part, spoil) => {
-  const map = JSON.parse(utf8(encodeMap(plan(survey(0)).map)));
-  spoil(map);
-  expect(() => decodeMap(utf8Bytes(JSON.stringify(map)), "the test")).toThrow(`has ${part} that cannot be read`);
+test.each<[string, (map: ClusterMap) => object]>([
+  ["a recovery", () => ({ recovery: null })],
+  ["a recovery", ({ recovery }) => ({ recovery: { ...recovery, forced: undefined } })],
+  ["a recovery", ({ recovery }) => ({ recovery: { ...recovery, term: "9" } })],
+  ["a recovery", ({ recovery }) => ({ recovery: { ...recovery, emptied: [{ from: 5, to: 16_384 }] } })],
+  ["a recovery", ({ version }) => ({ version: version - 1 })],
+  ["a recovery", () => ({ coordinator: undefined })],
+  ["shards", ({ shards }) => ({ shards: [{ ...shards[0], replicas: [null] }] })],
+  ["shards", () => ({ metaReplicas: undefined })],
+  ["shards", ({ shards }) => ({ shards: [...shards, ...shards] })],
+  ["slots", ({ shards }) => ({ shards: [{ ...shards[0], slots: [{ from: 1, to: 16_383 }] }] })],
+  ["slots", () => ({ layout: [{ from: 0, to: 16_383, group: 9, epoch: 1 }] })],
+  ["nodes", () => ({ nodes: [{ ...NODES[0], addresses: undefined }] })],
+])("a plan with %s that cannot be read is rejected (%#)", (part, changes) => {
+  const { map } = plan(survey(0));
+  const text = JSON.stringify({ ...JSON.parse(utf8(encodeMap(map))), ...changes(map) });
+  expect(() => decodeMap(utf8Bytes(text), "the test")).toThrow(`has ${part} that cannot be read`);
 });
 
 test("the command repeats its order to freeze until the last leader has stepped down", () => {

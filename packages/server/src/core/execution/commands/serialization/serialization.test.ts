@@ -6,6 +6,7 @@ import { bytesFrom, listpack, mutated, rdbString, sealed } from "../../../rdb/te
 import { NOT_RESIDENT, type Reply } from "../index.ts";
 import { RedisOracle, redisVersion, valkeyVersion } from "../testing/redis.ts";
 import { Rows, shown } from "../testing/rows.ts";
+import { estimatedRestoredBytes } from "./limits.ts";
 import { parseMigrate } from "./migrate.ts";
 
 const many = (count: number, make: (n: number) => string): string =>
@@ -89,6 +90,19 @@ test("DUMP keeps the times of consumers, except in the encoding for Redis 7.0", 
   };
   expect(timesAfter("dump", "k")).toEqual(["4000", "3000", "5000", "-1"]);
   expect(timesAfter("sherd.dump", "k", "any")).toEqual(["4000", "4000", "5000", "5000"]);
+});
+
+test("the estimate for a payload of a few kilobytes does not make RESTORE an expensive write", () => {
+  const text = many(1_000, (n) => `m${(n * 7_919) % 10_007}`);
+  const stream = dumpOf(built(LARGE[4] as Case), "dump", "k");
+  for (const payload of [
+    sealed(bytesFrom(0, rdbString(text))),
+    sealed(bytesFrom(20, listpack(...text.split(" ")))),
+    stream,
+  ]) {
+    expect(estimatedRestoredBytes(payload)).toBeGreaterThan(text.length);
+    expect(estimatedRestoredBytes(payload)).toBeLessThan(200_000);
+  }
 });
 
 test("MIGRATE takes only a host name or an IP address for its host", () => {

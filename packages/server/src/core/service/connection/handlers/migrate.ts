@@ -14,7 +14,6 @@ import {
   validateCommand,
 } from "../../../execution/commands/index.ts";
 import type { NodeApi } from "../../../node/index.ts";
-import type { RdbTarget } from "../../../rdb/index.ts";
 import type { RemoteResult, RemoteServer } from "../../admin/index.ts";
 import { type KeyspaceClient, sendToShard } from "../../keyspace/index.ts";
 import type { Client, SharedState } from "../state/index.ts";
@@ -23,7 +22,7 @@ const NO_KEY: Reply = { type: "simple", text: "NOKEY" };
 /** A key that is written during this many transfers in a row stays here. */
 const ATTEMPTS_MAX = 5;
 /** The encodings in the order in which they are tried. The last one omits the active times of consumers. */
-const ENCODINGS: readonly RdbTarget[] = ["redis", "valkey", "any"];
+const ENCODINGS: readonly string[] = ["redis", "valkey", "any"];
 const AUTH = latin1Bytes("AUTH");
 const SELECT = latin1Bytes("SELECT");
 const RESTORE = latin1Bytes("RESTORE");
@@ -94,7 +93,7 @@ class Migration {
   *#move(key: Uint8Array): Steps<Reply> {
     let isAtTarget = false;
     for (let attempts = 0, encoding = this.#encoding; attempts < ATTEMPTS_MAX; ) {
-      const read = yield* this.#onShard(migrateSteps.read, key, ENCODINGS[encoding] as RdbTarget);
+      const read = yield* this.#onShard(migrateSteps.read, key, ENCODINGS[encoding] as string);
       if (read.type === "error") return read;
       const [payload, ttl, version] = read.type === "array" ? read.items : [];
       if (payload?.type !== "bulk" || ttl?.type !== "integer" || version?.type !== "integer")
