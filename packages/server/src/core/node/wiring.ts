@@ -4,6 +4,7 @@ import {
   type LargeRequestLimits,
   META_GROUP,
   RateLimitedLog,
+  SESSION_IDLE_MS,
   type Slot,
 } from "../base/index.ts";
 import { AdmissionControl, ReplyMemory } from "../execution/admission/index.ts";
@@ -102,6 +103,7 @@ function sharedState(options: NodeOptions, hasLeader: (group: GroupId) => boolea
     traffic: new Traffic(options.trafficLimits),
     busy: new BusyNodes({ env, links, raft, map, replicas }, options.busyLimits),
     largeRequests: options.largeRequests ?? LARGE_REQUEST_LIMITS,
+    sessionIdleMs: options.shardLimits?.sessions?.idleMs ?? SESSION_IDLE_MS,
   };
 }
 

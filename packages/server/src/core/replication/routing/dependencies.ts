@@ -27,6 +27,8 @@ export interface RoutingDependencies {
   /** Handling a large request blocks the event loop, which the node must tell its peers. */
   readonly busy: { readonly meter: { add(bytes: number): void } };
   readonly largeRequests: LargeRequestLimits;
+  /** A shard drops a node's session that has not been used for this long. */
+  readonly sessionIdleMs: number;
   readonly admission: { readonly replies: ReplyMemory };
   /** Runs the requests for the coordinator's group while this node leads it. */
   readonly coordinator: {

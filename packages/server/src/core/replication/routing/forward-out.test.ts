@@ -9,13 +9,14 @@ import {
   type NodeId,
   nodeId,
   REQUEST_MS_MAX,
+  SESSION_IDLE_MS,
   slot,
   utf8,
   utf8Bytes,
 } from "../../base/index.ts";
 import { ReplyMemory } from "../../execution/admission/index.ts";
 import { type CommandSpec, defineInternalCommand, type Reply } from "../../execution/commands/index.ts";
-import { Opcode, Sessions } from "../../execution/state-machine/index.ts";
+import { Opcode, RELEASE_REPLY, Sessions } from "../../execution/state-machine/index.ts";
 import type { ClusterMap } from "../cluster/index.ts";
 import { ClockSkewMonitor } from "../leadership/clock-skew.ts";
 import { LeaderEligibility } from "../leadership/leader-eligibility.ts";
@@ -45,6 +46,10 @@ class Shard {
   readonly applied: string[] = [];
   readonly #sessions = new Sessions();
   #nextSession = 100;
+
+  expireSessions(): void {
+    this.#sessions.expire(Number.POSITIVE_INFINITY);
+  }
 
   apply(forward: Forward): Reply {
     if (forward.opcode === Opcode.sessionOpen) {
@@ -85,6 +90,7 @@ beforeEach(() => {
     upgrade: { obstacleTo: () => undefined, levelOf: () => 3 },
     map: { current: map as ClusterMap, shardOf: () => GROUP } as ForwardDependencies["map"],
     largeRequests: LARGE,
+    sessionIdleMs: SESSION_IDLE_MS,
     replicas: new Map(),
     busy: { meter: { add: () => {} } },
     numbers: { next: () => ++number },
@@ -101,13 +107,13 @@ beforeEach(() => {
   );
 });
 
-function write(name: string): void {
+function write(name: string, spec = SPEC): void {
   const args = [utf8Bytes(name)];
   const complete = (reply: Reply): void => {
     expect(replies.has(name)).toBe(false);
     replies.set(name, reply);
   };
-  const request: Request = { spec: SPEC, args, slot: slot(1), redirect: false, stale: false, complete };
+  const request: Request = { spec, args, slot: slot(1), redirect: false, stale: false, complete };
   out.write(GROUP, request, args, now);
 }
 
@@ -563,4 +569,35 @@ test("requests to a coordinator that has a leader wait longer, and the repetitio
   expect(new Set(sent.flatMap(({ forward }) => (forward.origin ? [] : [forward.id]))).size).toBe(2);
   out.tick();
   expect(kinds()).toEqual(["INDETERMINATE", "CLUSTERDOWN"]);
+});
+
+test("the release of a reply overtakes the requests in the coordinator's queue without leaving a gap", () => {
+  map.coordinator = GROUP;
+  write("queued");
+  serve();
+  const queued = sent.splice(0);
+  write("release", RELEASE_REPLY);
+  serve();
+  serve();
+  sent.push(...queued);
+  serve();
+  out.tick();
+  expect([shard.applied, sent]).toEqual([["release", "queued"], []]);
+});
+
+test("the first write after a session's idle time has a definite outcome, even if it is sent twice", () => {
+  write("w1");
+  serve();
+  serve();
+  now = SESSION_IDLE_MS;
+  out.tick();
+  shard.expireSessions();
+  write("w2");
+  now += FORWARD_RETRY_MS;
+  out.tick();
+  // The coordinator's queue answers only the latest copy.
+  sent.shift();
+  serve();
+  serve();
+  expect(kinds()).toEqual(["integer", "integer"]);
 });

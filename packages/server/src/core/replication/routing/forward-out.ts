@@ -14,7 +14,7 @@ import {
   type Slot,
 } from "../../base/index.ts";
 import { INDETERMINATE, type Reply } from "../../execution/commands/index.ts";
-import { type CommandOrigin, Opcode, SESSION_ERROR } from "../../execution/state-machine/index.ts";
+import { type CommandOrigin, isClientCommand, Opcode, SESSION_ERROR } from "../../execution/state-machine/index.ts";
 import { coordinatorOf } from "../cluster/index.ts";
 import type { ForwardReply } from "../messages/index.ts";
 import type { Request, Rerouted } from "../replica/index.ts";
@@ -101,12 +101,15 @@ const NO_SLOT = 0 as Slot;
  * itself. Reads need no session: see `ForwardReads`.
  *
  * Large writes have a second session, in which they are sent one at a time, so that the other writes overtake them.
+ * In the coordinator's group, log operations have a third. They go straight to its log, so in one session they would
+ * overtake the requests that wait for a batch, and each would make the session report a gap.
  */
 export class ForwardOut {
   readonly #dependencies: ForwardDependencies;
   readonly #deliver: Deliver;
   readonly #streams: Map<GroupId, Stream> = new Map();
   readonly #largeStreams: Map<GroupId, Stream> = new Map();
+  readonly #operationStreams: Map<GroupId, Stream> = new Map();
   #waiting: Map<number, Waiting> = new Map();
   readonly #reads: ForwardReads;
   readonly #largeReplies: WriteReplyFetcher;
@@ -154,7 +157,7 @@ export class ForwardOut {
 
   write(group: GroupId, request: Request, args: readonly Uint8Array[], arrivedMs: number): void {
     this.forwardedTotal += 1;
-    const stream = this.#stream(group, isLargeRequest(args, this.#dependencies.largeRequests));
+    const stream = this.#stream(group, request, isLargeRequest(args, this.#dependencies.largeRequests));
     const write: Write = {
       request,
       args,
@@ -196,6 +199,7 @@ export class ForwardOut {
     this.#reads.retarget(group);
     this.#retarget(this.#streams.get(group));
     this.#retarget(this.#largeStreams.get(group));
+    this.#retarget(this.#operationStreams.get(group));
   }
 
   #retarget(stream: Stream | undefined): void {
@@ -214,6 +218,9 @@ export class ForwardOut {
     const now = this.#dependencies.env.monotonicMs() - graceMs;
     for (const stream of this.#allStreams()) {
       this.#expire(stream, now);
+      // A write that is sent twice in an expired session has an unknown outcome, so the session is given up long before.
+      if (stream.writes.length === 0 && now - stream.activeMs > this.#dependencies.sessionIdleMs / 2)
+        stream.session = 0;
       // Sending writes again is harmless, because the session deduplicates them.
       if (isLost(stream, now)) this.#rewind(stream);
       this.retarget(stream.group);
@@ -231,11 +238,13 @@ export class ForwardOut {
   // --- Streams of writes
 
   #allStreams(): Stream[] {
-    return [...this.#streams.values(), ...this.#largeStreams.values()];
+    return [...this.#streams.values(), ...this.#largeStreams.values(), ...this.#operationStreams.values()];
   }
 
-  #stream(group: GroupId, isLarge: boolean): Stream {
-    const streams = isLarge ? this.#largeStreams : this.#streams;
+  #stream(group: GroupId, { spec }: Request, isLarge: boolean): Stream {
+    let streams = isLarge ? this.#largeStreams : this.#streams;
+    if (!isClientCommand(spec.opcode) && group === coordinatorOf(this.#dependencies.map.current))
+      streams = this.#operationStreams;
     let stream = streams.get(group);
     if (stream === undefined) {
       stream = {

@@ -10,7 +10,7 @@ import type { Offer, ReplyReceiver } from "./reply-receiver.ts";
 
 export type ForwardDependencies = Pick<
   RoutingDependencies,
-  "env" | "map" | "numbers" | "hints" | "upgrade" | "largeRequests" | "busy" | "replicas"
+  "env" | "map" | "numbers" | "hints" | "upgrade" | "largeRequests" | "sessionIdleMs" | "busy" | "replicas"
 >;
 /** Sends a command to a node, which may be this one. */
 export type Deliver = (to: NodeId, forward: Forward) => void;

@@ -22,6 +22,7 @@ test("below level 3, a reply whose statuses exceed a frame is replaced by an err
     hints: { eligibility: {} },
     traffic: { countForwarded: () => {} },
     largeRequests: LARGE_REQUEST_LIMITS,
+    sessionIdleMs: Number.POSITIVE_INFINITY,
     admission: { replies: new ReplyMemory() },
     coordinator: { handles: () => false },
   } as unknown as RoutingDependencies;

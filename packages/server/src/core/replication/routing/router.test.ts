@@ -114,6 +114,7 @@ beforeEach(() => {
     coordinator: { handles: () => false },
     upgrade,
     largeRequests: LARGE_REQUEST_LIMITS,
+    sessionIdleMs: Number.POSITIVE_INFINITY,
   } as unknown as RoutingDependencies;
   const forward = (args: readonly Uint8Array[]): void => void forwarded.push(utf8(args[0]!));
   const out = {
