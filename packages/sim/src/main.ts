@@ -1,10 +1,10 @@
 import { parseArgs } from "node:util";
-import { bugByName, bugs, findBug } from "./bugs/index.ts";
+import { BUG_STEPS, bugByName, bugs, findBug } from "./bugs/index.ts";
 import { ENGINE_KINDS } from "./engine/index.ts";
 import { commandOf, optionsOf, outcomeOf } from "./job.ts";
 import { type Job, type Outcome, runJobs } from "./jobs.ts";
 import { minimize } from "./minimize.ts";
-import { PROFILES } from "./profiles.ts";
+import { PROFILES, profileOf } from "./profiles.ts";
 import { failureReport, lineOf, Summary } from "./report.ts";
 import { runSeed } from "./run.ts";
 
@@ -12,6 +12,7 @@ import { runSeed } from "./run.ts";
 const PROGRESS_MS = 10_000;
 /** The number of seeds that `--bug all` tries for each deliberate bug. */
 const BUG_SEEDS_MAX = 40;
+const STEPS = 1_500;
 
 const USAGE = `Usage: npm run sim -- [options]
 
@@ -23,8 +24,8 @@ Options:
   --minutes N       Run consecutive seeds for N minutes.
   --twice           Run each seed twice and check that the traces are identical.
   --workers N       The number of worker processes for several runs (default: one per core).
-  --profile NAME    The fault profile (default: "default" for a single run; several seeds cycle through all).
-  --steps N         The number of commands that clients send before the faults stop (default: 1500).
+  --profile NAME    The fault profile (default: the bug's, or "default" for a single run; several seeds cycle through all).
+  --steps N         The number of commands that clients send before the faults stop (default: ${STEPS}; with --bug, ${BUG_STEPS}).
   --nodes N         The number of nodes (default: 3).
   --shards N        The number of shards (default: 2).
   --engine NAME     The storage engine, ${ENGINE_KINDS.join(" or ")} (default: chosen by the seed).
@@ -47,7 +48,7 @@ const readOptions = () =>
       help: { type: "boolean", default: false },
       seed: { type: "string" },
       seeds: { type: "string", default: "1" },
-      steps: { type: "string", default: "1500" },
+      steps: { type: "string" },
       nodes: { type: "string", default: "3" },
       shards: { type: "string", default: "2" },
       profile: { type: "string" },
@@ -127,12 +128,11 @@ interface Until {
 
 /**
  * Runs seeds in worker processes until a count or a deadline is reached, or a run fails. Cycles through the profiles
- * unless the job names one.
+ * unless the job names a profile or a bug.
  */
 async function series(job: Job, limit: number | Until): Promise<number> {
   const first = BigInt(job.seed);
   const summary = new Summary();
-  const profiles = Object.keys(PROFILES);
   const hashes = new Map<string, string>();
   let failure: string | undefined;
   let given = 0n;
@@ -146,7 +146,7 @@ async function series(job: Job, limit: number | Until): Promise<number> {
     }
     const over = typeof limit === "number" ? given >= limit : performance.now() >= limit.untilMs;
     if (over) return undefined;
-    const profile = job.profile ?? profiles[Number(given) % profiles.length];
+    const profile = job.profile ?? (job.bug === undefined ? profileOf(first + given) : undefined);
     const seed = { ...job, profile, seed: String(first + given) };
     given += 1n;
     if (values.twice) again = seed;
@@ -198,7 +198,7 @@ function readJob(): Job {
   return {
     // `--minutes` starts from the current time, so that each invocation tries new seeds.
     seed: String(BigInt(seed ?? (values.minutes === undefined ? 1 : Date.now()))),
-    steps: count(values.steps, "steps"),
+    steps: count(values.steps ?? String(bug === undefined ? STEPS : BUG_STEPS), "steps"),
     nodes: count(values.nodes, "nodes"),
     shards: count(values.shards, "shards"),
     profile,

@@ -3,6 +3,7 @@ import { LARGE_REPLY_LIMITS, type LargeReplyLimits, ROW_WORK_BYTES } from "sherd
 import { CLIENT_SESSION_LIMITS, type ClientSessionLimits } from "sherd/core/execution/state-machine";
 import type { TrafficLimits } from "sherd/core/replication/leadership";
 import { MOVE_LIMITS, type MoveLimits } from "sherd/core/replication/replica";
+import { CALM_REPLY_MS_MAX } from "./checkers/index.ts";
 import type { EngineKind } from "./engine/index.ts";
 import type { FaultPlan } from "./faults/index.ts";
 import type { NetworkOptions } from "./network/index.ts";
@@ -53,6 +54,7 @@ export interface Profile {
 }
 
 const KIB = 1024;
+const TINY_CACHE_BYTES: number = 4 * KIB;
 /** The time between two targeted faults. */
 const TARGETED_EVERY_MS = [500, 3_000] as const;
 /** Enough time for a membership change, for a node to fall behind the truncated log, and for that node to return. */
@@ -122,6 +124,7 @@ export function drawProfile(random: Random, name = "default"): Profile {
   const drawn = keepOutside(random.stream("kept"), kind.tight === true ? tighten(random, profile) : profile);
   return {
     ...drawn,
+    ...(calm && promptLatencies(drawn)),
     sizes: {
       largeRequests: FITS_FRAMES,
       ...drawn.sizes,
@@ -131,6 +134,20 @@ export function drawProfile(random: Random, name = "default"): Profile {
       emptyShardMs: random.stream("empty shards").pick([300, 3_000, undefined]),
     },
   };
+}
+
+/**
+ * Shortens the latencies of a run without faults. An escalated write may wait for five batches, because a batch can be cut
+ * or aborted, and each has four log entries. That makes some 40 disk writes in a row, and with a tiny cache as many reads
+ * of the engine. At their slowest, they must leave half of the time that such a run allows for a reply.
+ */
+function promptLatencies({ diskWriteMs, engineMs, sizes }: Profile): Pick<Profile, "diskWriteMs" | "engineMs"> {
+  const capped = ([fastestMs, slowestMs]: readonly [number, number]): readonly [number, number] => [
+    fastestMs,
+    Math.min(slowestMs, CALM_REPLY_MS_MAX / 2 / 80),
+  ];
+  const isCacheTiny = sizes.store.cacheBytesMax === TINY_CACHE_BYTES;
+  return { diskWriteMs: capped(diskWriteMs), engineMs: isCacheTiny ? capped(engineMs) : engineMs };
 }
 
 /** A chunk must fit into the smallest WAL frame. In most runs, a move of a few keys has many chunks and pauses. */
@@ -214,7 +231,8 @@ function drawTinyLimits(
     sessions: {
       // An evicted session may still be in use, which is not acceptable in a run without faults.
       sessionsMax: calm ? 100 : 2 + random.below(4),
-      idleMs: random.between(300, 5_000),
+      // A node uses a session for half of this time. As in production, a request must not outlast the other half.
+      idleMs: random.between(calm ? 2 * CALM_REPLY_MS_MAX : 300, 5_000),
       repliesMax: 2 + random.below(20),
     },
     // Pages are read sequentially from a possibly slow engine while the shard's writes wait.
@@ -230,7 +248,9 @@ function drawTinyLimits(
       sliceBytes: (calm ? 16 : 1) * ROW_WORK_BYTES,
       longBytes: random.pick([1, 8]) * ROW_WORK_BYTES,
       expensiveWriteBytes: 1,
-      writesBytesMax: 100,
+      // One write per node at a time. An escalated write keeps its turn for a whole batch, so with some twenty clients
+      // this queue alone would outlast the time that a run without faults allows for a reply.
+      writesBytesMax: calm ? 1_000 * KIB : 100,
       memtableBytesMax: calm ? 1_000 * KIB : KIB,
       cooldownMsMax: 100,
     },
@@ -340,7 +360,7 @@ function drawSizes(random: Random, compacting: boolean): Sizes {
       quietMs: random.stream("quiet log").pick([0, 300, 30_000]),
     },
     store: {
-      cacheBytesMax: random.chance(0.5) ? 4 * KIB : 1024 * KIB,
+      cacheBytesMax: random.chance(0.5) ? TINY_CACHE_BYTES : 1024 * KIB,
       snapshotChunkBytes: 2 * KIB,
       // A run ends before the production value would trigger a flush.
       flushAgeMs: random.stream("flushes").pick([300, 1_000, 5_000]),

@@ -1,6 +1,6 @@
 import { type GroupId, LEVEL_1, LEVEL_NEWEST, slot } from "sherd/core/base";
-import { type ClusterMap, coordinatorOf, placementsOf } from "sherd/core/replication/cluster";
-import type { Operation } from "./checkers/index.ts";
+import { type ClusterMap, clusterSettingsOf, coordinatorOf, placementsOf } from "sherd/core/replication/cluster";
+import type { Handovers, Operation } from "./checkers/index.ts";
 import type { Cluster } from "./cluster.ts";
 import type { Members } from "./members.ts";
 import type { SimHost } from "./node/index.ts";
@@ -18,6 +18,8 @@ const LIVENESS_MS = 30_000;
 /** The recovery time if replicas must still be created or moved, which happens one at a time. */
 const MEMBERS_MS = 60_000;
 const POLL_MS = 50;
+/** The reads per poll that outnumber the requests of the clients that are still running. */
+const ATTRACTING_READS = 3;
 /** The client name of the verification reads and writes that follow the last fault. */
 export const FINAL = "final";
 
@@ -27,6 +29,7 @@ export class Recovery {
   readonly #plan: ClusterMap;
   readonly #hosts: readonly SimHost[];
   readonly #recorder: Recorder;
+  readonly #handovers: Handovers;
   readonly #intactHosts: () => readonly SimHost[];
 
   constructor(world: World, cluster: Cluster, intactHosts: () => readonly SimHost[]) {
@@ -34,6 +37,7 @@ export class Recovery {
     this.#plan = cluster.plan;
     this.#hosts = [...cluster.hosts, ...cluster.spares];
     this.#recorder = cluster.recorder;
+    this.#handovers = cluster.handovers;
     this.#intactHosts = intactHosts;
   }
 
@@ -103,6 +107,19 @@ export class Recovery {
     const members = JSON.stringify([map?.membership, map && placementsOf(map)]);
     const invariant = "corrupt replicas are rebuilt";
     throw new Violation(invariant, `not within ${MEMBERS_MS} ms. ${members} ${this.#situation()}`);
+  }
+
+  /** Sends a shard's only requests through a follower's node, which must become the leader. It needs lowered limits. */
+  attractLeader(): void {
+    const key = "probe:traffic";
+    const group = this.#handovers.ownerOf(slotOf(key));
+    const host = this.#intactHosts().find(({ node }) => node?.replicaOf(group)?.leads === false);
+    if (host?.node === undefined || !clusterSettingsOf(host.node.map).leadersFollowTraffic) return;
+    this.#until("a leader follows the traffic", this.#world.nowMs, `shard ${group} led by ${host.name}`, () => {
+      for (let sent = 0; sent < ATTRACTING_READS; sent += 1) this.#ask(host, "get", key);
+      return host.node?.replicaOf(group)?.leads === true;
+    });
+    this.#world.coverage.count("leader attracted after the faults");
   }
 
   #probeKey(group: GroupId): string {

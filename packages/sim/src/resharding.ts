@@ -20,6 +20,7 @@ const SHARDS_MAX = 4;
 /** A range reaches this many slots beyond a slot in use, on each side. */
 const RANGE_MARGINS = [0, 40, 40, 1_000] as const;
 const FAVOURITE_PROBABILITY = 0.75;
+const RESIZE_PROBABILITY = 0.1;
 const BYTES_PER_SECOND = [50_000, 10_000_000, 10_000_000, 10_000_000] as const;
 /** Small ranges are copied within milliseconds. Delays give the clients time to change rows that have been copied. */
 const CHUNK_DELAY_MS = [20, 200] as const;
@@ -46,6 +47,8 @@ export class Resharding {
   readonly #open: Set<{ readonly host: SimHost; readonly process: SimProcess }> = new Set();
   readonly #delayed: WeakSet<Node | Replica> = new WeakSet();
   readonly #favourite: Slot | undefined;
+  /** Orders add a shard until the cluster has this many. */
+  #shardsWanted = 0;
   #isOver = false;
 
   /** Most ranges contain the slot `favourite`, if there is one. */
@@ -67,6 +70,12 @@ export class Resharding {
       this.#step(this.#random.pick(this.#hosts()));
       this.start();
     });
+  }
+
+  /** Makes the next orders add a shard to those that the cluster has now. */
+  addShard(): void {
+    const counts = this.#hosts().map(({ node }) => node?.map.shards.length ?? 0);
+    this.#shardsWanted = Math.min(Math.max(...counts) + 1, SHARDS_MAX);
   }
 
   end(): void {
@@ -119,12 +128,17 @@ export class Resharding {
   }
 
   #order(host: SimHost, map: ClusterMap): void {
-    const order: ReshardOrder =
-      map.shards.length === 1 || this.#random.chance(0.1)
-        ? { kind: "shards", count: 1 + this.#random.below(SHARDS_MAX) }
-        : { kind: "range", ...this.#drawMove(map) };
+    const order = this.#drawOrder(map);
     const request = { order, bytesPerSecond: this.#random.pick(BYTES_PER_SECOND) };
     this.#send(host, order.kind, request, (node, done) => node.reshard(request, done));
+  }
+
+  #drawOrder(map: ClusterMap): ReshardOrder {
+    if (map.shards.length < this.#shardsWanted) return { kind: "shards", count: this.#shardsWanted };
+    this.#shardsWanted = 0;
+    return map.shards.length === 1 || this.#random.chance(RESIZE_PROBABILITY)
+      ? { kind: "shards", count: 1 + this.#random.below(SHARDS_MAX) }
+      : { kind: "range", ...this.#drawMove(map) };
   }
 
   /** Slot 0 is special, because the garbage collection queues are stored in it. */

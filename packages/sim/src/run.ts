@@ -264,7 +264,8 @@ class Run {
     const startClients = (): void => {
       for (const client of this.#clients) client.start();
       this.#modelled.start();
-      this.#transactions?.start();
+      // A shard that is created after a library has been loaded gets it only with a handover.
+      this.#transactions?.start(() => this.#resharding?.addShard());
     };
     const early = this.#options.profile === "moves" && this.#upgrade === undefined ? this.#movingKeys : undefined;
     if (early === undefined) startClients();
@@ -300,6 +301,7 @@ class Run {
     recovery.awaitNewestLevel(this.#upgrade);
     recovery.awaitRebuilt();
     this.#resharding?.finish(this.#intactHosts);
+    if (this.#profile.sizes.traffic !== undefined) recovery.attractLeader();
     recovery.readEverything();
     this.#modelled.finish(this.#intactHosts);
     this.#transactions?.finish(this.#intactHosts);

@@ -1,8 +1,9 @@
 import { type RunOptions, type RunResult, runSeed } from "../run.ts";
 import { type Bug, settingOf } from "./bug.ts";
 
-/** The size of the runs that search for bugs. Larger runs would find most bugs with the first seed. */
-const RUN = { steps: 1_000, nodes: 3, shards: 2 } as const;
+/** The steps of the runs that search for bugs. Larger runs would find most bugs with the first seed. */
+export const BUG_STEPS = 1_000;
+const RUN = { steps: BUG_STEPS, nodes: 3, shards: 2 } as const;
 
 const optionsOf = (bug: Bug, seed: bigint): RunOptions => ({
   ...RUN,

@@ -1,15 +1,62 @@
 import { StoredLibraries } from "sherd/core/execution/scripting";
+import { FINISH, HeldBatch, ParticipantFeature } from "sherd/core/execution/state-machine";
+import type { Sabotage } from "../node/index.ts";
 import type { Bug } from "./bug.ts";
 import { patched } from "./cross-shard-bugs.ts";
+
+/** These runs have no fuzzing clients, because each change of a library repairs the libraries of all shards. */
+const DEPLOYMENTS = { commandNames: ["multi"], startsNew: true } as const;
+
+/** A finish is delayed as by a slow link, so that more calls arrive before it. */
+const FINISH_DELAY_MS = 50;
+
+const preparedIgnored: Sabotage = {
+  ...patched(HeldBatch, () => ({ blocksLibraries: () => false })),
+  node(node, { world, process }) {
+    const { requests } = node.components;
+    const route = requests.route.bind(requests);
+    requests.route = (...args) => {
+      if (args[1].spec !== FINISH) return route(...args);
+      const send = (): void => {
+        route(...args);
+        node.requestIteration();
+      };
+      world.after(FINISH_DELAY_MS, () => process.run(send));
+    };
+    return node;
+  },
+};
 
 export const functionBugs: readonly Bug[] = [
   {
     name: "functions-not-stored",
     what: "a shard keeps the function libraries only in memory, so a restart or a snapshot loses them",
     make: () => patched(StoredLibraries, () => ({ writeChanges() {} })),
-    profile: "transactions",
-    commandNames: ["fcall", "set"],
-    startsNew: true,
+    ...DEPLOYMENTS,
+    profile: "crashes",
+    foundBySeed: 2n,
+  },
+  {
+    name: "functions-stay-behind",
+    what: "a handover does not bring the function libraries, so a new shard has none",
+    make: () =>
+      patched(ParticipantFeature, ({ prepare }) => ({
+        prepare(given, bytes) {
+          const { changes } = given;
+          const libraries = changes.acquisition === undefined ? changes.libraries : undefined;
+          return prepare.call(this, { ...given, changes: { ...changes, libraries } }, bytes);
+        },
+      })),
+    ...DEPLOYMENTS,
+    profile: "moves",
+    foundBySeed: 1n,
+  },
+  {
+    name: "fcall-ignores-prepared",
+    what: "FCALL does not wait for a prepared change of the libraries, so it misses an acknowledged one",
+    make: () => preparedIgnored,
+    ...DEPLOYMENTS,
+    profile: "calm",
     foundBySeed: 1n,
   },
 ];

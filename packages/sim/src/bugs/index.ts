@@ -7,4 +7,4 @@
  */
 export { type Bug, settingOf } from "./bug.ts";
 export { bugByName, bugs } from "./bugs.ts";
-export { findBug } from "./find.ts";
+export { BUG_STEPS, findBug } from "./find.ts";

@@ -4,8 +4,8 @@ import { replaceMethods, type Sabotage } from "../node/index.ts";
 import type { Bug } from "./bug.ts";
 import { functionBugs } from "./function-bugs.ts";
 import { notificationBugs } from "./notification-bugs.ts";
-import { sortBugs } from "./sort-bugs.ts";
 import { inSpaces } from "./store-bugs.ts";
+import { typeBugs } from "./type-bugs.ts";
 
 /** Runs the named commands with a context in which `change` overrides some members. */
 const inTransactions = (change: Partial<CommandContext>, names: readonly string[]): Sabotage => ({
@@ -75,6 +75,6 @@ export const level3Bugs: readonly Bug[] = [
     foundBySeed: 2n,
   },
   ...functionBugs,
-  ...sortBugs,
+  ...typeBugs,
   ...notificationBugs,
 ];

@@ -1,3 +1,4 @@
+import { Traffic } from "sherd/core/replication/leadership";
 import { ReadLease, ReplicaRequests } from "sherd/core/replication/replica";
 import type { Sabotage } from "../node/index.ts";
 import type { Bug } from "./bug.ts";
@@ -20,7 +21,7 @@ const forwardedReadAtOnce: Sabotage = patched(ReplicaRequests, (original) => ({
   },
 }));
 
-/** Bugs in the reads that need no ReadIndex round. */
+/** Bugs in the reads that need no ReadIndex round, and in the placement of leaders near their clients. */
 export const readBugs: readonly Bug[] = [
   {
     name: "lease-from-reply",
@@ -43,6 +44,20 @@ export const readBugs: readonly Bug[] = [
     what: "a read that its sender confirms is served at once, before earlier reads and before committed entries are applied",
     make: () => forwardedReadAtOnce,
     profile: "leases",
+    startsNew: true,
+    foundBySeed: 1n,
+  },
+  {
+    name: "forwarded-traffic-local",
+    what: "a leader counts forwarded requests as those of its own clients, so it never follows the traffic",
+    make: () =>
+      patched(Traffic, () => ({
+        countForwarded(group) {
+          this.countLocal(group, false);
+        },
+      })),
+    profile: "leases",
+    commandNames: [],
     startsNew: true,
     foundBySeed: 1n,
   },

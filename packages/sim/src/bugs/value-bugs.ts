@@ -40,18 +40,18 @@ export const fieldsByLocalClock: Sabotage = {
   },
 };
 
-/** RESTORE adds its TTL to the local clock of the host that applies the entry. */
-export const restoreByLocalClock: Sabotage = {
+/** The command adds its TTL to the local clock of the host that applies the entry. */
+export const byLocalClock = (name: string): Sabotage => ({
   commands: (commandOf, wallMs) => (opcode) => {
     const spec = commandOf(opcode);
     const { run } = spec ?? {};
-    if (spec === undefined || run === undefined || spec.name !== "restore") return spec;
+    if (spec === undefined || run === undefined || spec.name !== name) return spec;
     return {
       ...spec,
       run: (context, slot, args) => run(replaceMethods(context, { nowMs: Math.floor(wallMs()) }), slot, args),
     };
   },
-};
+});
 
 /** Some hosts do not write a new page of a set. */
 export const pageForgotten: Sabotage = family("set", (values, wallMs) => ({

@@ -3,6 +3,7 @@ import { FIELD_EXPIRY, HASHES, LISTS, RESTORES, SETS, SORTED_SETS, STREAMS, STRI
 import { fieldExpiryIndexLost } from "./keyspace-bugs.ts";
 import { changedInFlush, versionKept } from "./store-bugs.ts";
 import {
+  byLocalClock,
   copyReusesId,
   deliveryForgotten,
   entriesByLocalClock,
@@ -11,7 +12,6 @@ import {
   lastIdForgotten,
   pageForgotten,
   pagesLeaked,
-  restoreByLocalClock,
   stringEditLost,
   stringMapForgotten,
   unlinkedPagesKept,
@@ -73,9 +73,18 @@ export const valueBugs: readonly Bug[] = [
   {
     name: "restore-by-local-clock",
     what: "RESTORE computes a key's expiry time from the local clock of the replica's host",
-    make: () => restoreByLocalClock,
+    make: () => byLocalClock("restore"),
     profile: "calm",
     commandNames: RESTORES,
+    startsNew: true,
+    foundBySeed: 1n,
+  },
+  {
+    name: "msetex-by-local-clock",
+    what: "MSETEX computes the expiry time from the local clock of the replica's host",
+    make: () => byLocalClock("msetex"),
+    profile: "calm",
+    commandNames: ["msetex", "delex", "delifeq", "lcs"],
     startsNew: true,
     foundBySeed: 1n,
   },

@@ -14,7 +14,10 @@ import {
 /** The clients use the first database. SWAPDB exchanges its bank for that of the second. */
 export const BANK_DATABASES = [12, 13] as const;
 /** The hash tags put the accounts into different shards, and two of them into one slot. */
-const ACCOUNTS: readonly string[] = ["{a}1", "{a}2", "{b}", "{c}", "{d}"].map((name) => `account:${name}`);
+const NAMES: readonly string[] = ["{a}1", "{a}2", "{b}", "{c}", "{d}"];
+const ACCOUNTS: readonly string[] = NAMES.map((name) => `account:${name}`);
+/** A set of all names, from which SORT derives the keys of the accounts. It is missing after a flush. */
+const NAME_SET = "names";
 
 /** Moves all money of KEYS[1] to an account in ARGV that depends on the amount. Empty accounts are deleted. */
 const CLOSE_ACCOUNT = `local amount = tonumber(redis.call('getdel', KEYS[1]) or 0)
@@ -51,6 +54,13 @@ export class Bank {
     for (const [at, result] of results.entries()) {
       if (areReads[at] === true && result.outcome === "done") this.#checkTotal(requests[at] as Request, result.reply);
     }
+  }
+
+  /** Reads all accounts through a pattern of SORT. The node cannot tell from the command which shards that needs. */
+  *sort(random: Random): Program {
+    const request = [[random.pick(["sort", "sort_ro"]), NAME_SET, "by", "nosort", "get", "account:*"]];
+    const [, result] = yield* send(this.#options, [[["sadd", NAME_SET, ...NAMES]], request]);
+    if (result?.outcome === "done") this.#checkTotal(request, result.reply);
   }
 
   /** A transfer that computes the new balances in the client, so that only WATCH prevents a lost update. */

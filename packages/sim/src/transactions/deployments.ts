@@ -5,8 +5,8 @@ import { multi, type Program, type Request, resultOf, sendOne, show, type Worklo
 /** The oldest library is deleted when there are more than this many. */
 const LOADED_MAX = 3;
 const CALLS_PER_ROUND = 3;
-/** The keys that select the shard of a call. */
-const KEYS: readonly string[] = ["{a}", "{b}", "{c}", "{d}", "{e}", "{f}"].map((tag) => `called:${tag}`);
+/** The keys that select the shard of a call. There are enough for a new shard to get some of them. */
+const KEYS: readonly string[] = Array.from({ length: 12 }, (_, at) => `called:{${at}}`);
 
 /** A library goes through these stages once, in this order. */
 const Stage = { unloaded: 0, loaded: 1, deleted: 2 } as const;
@@ -36,6 +36,10 @@ export class Deployments {
 
   constructor(options: WorkloadOptions) {
     this.#options = options;
+  }
+
+  get hasLibrary(): boolean {
+    return this.#all.some(({ seen }) => seen === Stage.loaded);
   }
 
   /**
@@ -69,8 +73,17 @@ export class Deployments {
     else yield* sendOne(this.#options, [["ping"]]);
   }
 
+  /** Calls the newest loaded library and the newest deleted one through every key. */
+  *audit(): Program {
+    for (const stage of [Stage.loaded, Stage.deleted]) {
+      const deployment = this.#all.findLast(({ seen }) => seen === stage);
+      if (deployment === undefined) continue;
+      for (const key of KEYS) yield* this.#check(deployment, [["fcall_ro", `read_${deployment.name}`, "1", key]]);
+    }
+  }
+
   *#call(random: Random, deployment: Deployment): Program {
-    const { name, seen: before } = deployment;
+    const { name } = deployment;
     const keys = random.chance(0.2) ? ["0"] : ["1", random.pick(KEYS)];
     const request: Request = [
       random.pick([
@@ -79,6 +92,11 @@ export class Deployments {
         ["fcall", `write_${name}`, ...keys, random.pick(KEYS)],
       ]),
     ];
+    yield* this.#check(deployment, request);
+  }
+
+  *#check(deployment: Deployment, request: Request): Program {
+    const { name, seen: before } = deployment;
     const received = yield { commands: request };
     const reply = received?.[0]?.reply;
     const isMissing = isError(reply, "Function not found");

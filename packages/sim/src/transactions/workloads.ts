@@ -13,6 +13,7 @@ const BANK_CLIENTS = 2;
 /** A change of functions locks all shards, which hides the races of the other workloads if it happens often. */
 const DEPLOY_PROBABILITY = 0.1;
 const WATCH_PROBABILITY = 0.25;
+const SORT_PROBABILITY = 0.1;
 
 export interface TransactionClient {
   readonly name: string;
@@ -35,6 +36,7 @@ export class TransactionWorkloads {
   readonly exporter: TransactionClient;
   readonly #lists: ListAppend;
   readonly #bank: Bank;
+  readonly #deployments: Deployments;
 
   constructor(random: Random, options: WorkloadOptions) {
     const [lists, bank] = [new ListAppend(options), new Bank(options)];
@@ -51,6 +53,7 @@ export class TransactionWorkloads {
     const deployments = new Deployments(options);
     this.#lists = lists;
     this.#bank = bank;
+    this.#deployments = deployments;
     const exports = new Exports(options, LIST_DATABASE);
     this.exporter = client("exports", setupOf(LIST_DATABASE), (_name, own) => exports.next(own));
     this.clients = [
@@ -61,19 +64,25 @@ export class TransactionWorkloads {
       ),
       client("retries", setupOf(LIST_DATABASE), (name, own) => lists.retry(name, own, session)),
       ...Array.from({ length: BANK_CLIENTS }, (_, at) =>
-        client(`bank-${at + 1}`, setupOf(BANK_DATABASES[0]), (_name, own) =>
-          own.chance(WATCH_PROBABILITY) ? bank.watch(own) : bank.pipeline(own),
-        ),
+        client(`bank-${at + 1}`, setupOf(BANK_DATABASES[0]), (_name, own) => {
+          if (own.chance(SORT_PROBABILITY)) return bank.sort(own);
+          return own.chance(WATCH_PROBABILITY) ? bank.watch(own) : bank.pipeline(own);
+        }),
       ),
       client("pairs", setupOf(LIST_DATABASE), (_name, own) => {
         pairs += 1;
         return expiringPair(options, own, `pair:${pairs}`);
       }),
       client("functions", setupOf(LIST_DATABASE), (_name, own) =>
-        own.chance(DEPLOY_PROBABILITY) ? deployments.change(own) : deployments.call(own),
+        !deployments.hasLibrary || own.chance(DEPLOY_PROBABILITY) ? deployments.change(own) : deployments.call(own),
       ),
       client("callers", setupOf(LIST_DATABASE), (_name, own) => deployments.call(own)),
     ];
+  }
+
+  /** Whether a client has seen a function library that has not been deleted since. */
+  get hasLibrary(): boolean {
+    return this.#deployments.hasLibrary;
   }
 
   /** The clients that verify the final state. Run one piece of work of each, after the faults and the other clients. */
@@ -81,6 +90,7 @@ export class TransactionWorkloads {
     return [
       { name: "final reads", setup: setupOf(LIST_DATABASE), next: () => this.#lists.readAll("final") },
       { name: "final audit", setup: setupOf(BANK_DATABASES[0]), next: () => this.#bank.audit() },
+      { name: "final calls", setup: setupOf(LIST_DATABASE), next: () => this.#deployments.audit() },
     ];
   }
 

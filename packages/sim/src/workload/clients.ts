@@ -25,7 +25,8 @@ export interface Load {
   readonly longValueBytes: number;
   readonly longValueProbability: number;
   /**
-   * The commands for the fuzzing clients. If set, the run has such a client unless the list is empty. Drawn from the seed by default.
+   * The commands for the fuzzing clients. If set, the run has such a client unless the list has only `OWN_CLIENTS`.
+   * Drawn from the seed by default.
    */
   readonly commandNames?: readonly string[] | undefined;
 }
@@ -97,12 +98,15 @@ export function makeClients(world: World, hosts: readonly SimHost[], recorder: R
   }
   if (surveys) clients.push(new KeyspaceScanner("k1", world, hosts, recorder, flushes));
   const hasFuzzers = random.chance(0.6) || load.commandNames !== undefined;
-  const fuzzers = hasFuzzers && load.commandNames?.length !== 0 ? 1 + random.below(2) : 0;
   const vocabulary = vocabularyOf(
     load.commandNames?.filter((name) => !OWN_CLIENTS.includes(name)) ?? drawCommandNames(random.stream("words")),
   );
+  const fuzzers = hasFuzzers && vocabulary.commands.length > 0 ? 1 + random.below(2) : 0;
   for (let at = 1; at <= fuzzers; at += 1) {
-    clients.push(new Fuzzer(`i${at}`, world, hosts, recorder, vocabulary));
+    // SWAPDB and FLUSHDB flush all client-side caches, which would hide a stale value.
+    clients.push(
+      Object.assign(new Fuzzer(`i${at}`, world, hosts, recorder, vocabulary), { replacesDatabases: !hasCaches }),
+    );
   }
   if (!flushes && hasStream(random.stream("stream"), load.commandNames)) {
     const habits = ["adds", "adds", "reads", "reads", "consumes", "consumes", "consumes"] as const;

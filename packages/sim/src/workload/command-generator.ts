@@ -3,7 +3,7 @@ import type { Random } from "../world/index.ts";
 import { SCRIPTS, scriptName } from "./scripts.ts";
 import { SERIALIZATION_ARGUMENTS } from "./serialization-arguments.ts";
 import { STREAM_ARGUMENTS } from "./stream-arguments.ts";
-import { TYPE_ARGUMENTS } from "./type-arguments.ts";
+import { INDEX, TYPE_ARGUMENTS } from "./type-arguments.ts";
 import { VALUE_ARGUMENTS } from "./value-arguments.ts";
 
 const TAGS = 8;
@@ -13,7 +13,7 @@ const NAMES = ["a", "b", "c"] as const;
 const FAMILIES = ["hash", "list", "set", "sorted-set", "stream", "hyperloglog", "geo"] as const;
 /** All keys that `CommandGenerator` can generate. */
 export const FUZZED_KEYS: ReadonlySet<string> = new Set(
-  Array.from({ length: TAGS }, (_, tag) => [...NAMES, ...FAMILIES].map((name) => `{any:${tag}}${name}`)).flat(),
+  Array.from({ length: TAGS }, (_, tag) => [...NAMES, ...FAMILIES, INDEX].map((name) => `{any:${tag}}${name}`)).flat(),
 );
 const NUMBERS = ["0", "1", "-1", "7", "255", "9223372036854775807", "-9223372036854775808", "x"] as const;
 const FIELD_TYPES = ["u1", "i5", "u8", "i16", "u63", "i64"] as const;
@@ -51,6 +51,13 @@ export class CommandGenerator {
     this.#family = familyOf.get(name);
     const args = ARGUMENTS[name]?.(this) ?? (SEVERAL_KEYS.has(name) ? this.keys() : [this.key()]);
     return [...name.split("|"), ...args];
+  }
+
+  /** Generates the commands that give `name` the data without which it would do nothing. */
+  preparationOf(name: string): string[][] {
+    if (name !== "sort" && name !== "sort_ro") return [];
+    const elements = [...NAMES, String(this.below(TAGS))];
+    return [["sadd", this.keyOf(INDEX), ...elements]];
   }
 
   key(): string {

@@ -28,6 +28,8 @@ const ERRORS = new Set([
 export class Fuzzer extends Caller {
   readonly #vocabulary: Vocabulary;
   readonly #keyspaceRandom: Random;
+  /** Whether the client sends SWAPDB and FLUSHDB. */
+  replacesDatabases = true;
 
   constructor(name: string, world: World, hosts: readonly SimHost[], recorder: Recorder, vocabulary: Vocabulary) {
     super("improviser", name, [1, 60], world, hosts, recorder);
@@ -38,12 +40,12 @@ export class Fuzzer extends Caller {
   /** Draws a pipeline. Some pipelines use a database that other clients do not use, which may therefore be flushed. */
   protected choose(): (readonly [string, ...string[]])[] {
     const commands = this.#chooseInOne();
-    if (this.random.chance(SWAP_PROBABILITY)) {
+    if (this.random.chance(SWAP_PROBABILITY) && this.replacesDatabases) {
       const draw = new CommandGenerator(this.random, this.#vocabulary);
       return [...commands, ["swapdb", draw.database(), draw.database()]];
     }
     if (!this.random.chance(DATABASE_PROBABILITY)) return commands;
-    const last: [string, ...string[]][] = this.random.chance(0.1) ? [["flushdb"]] : [];
+    const last: [string, ...string[]][] = this.random.chance(0.1) && this.replacesDatabases ? [["flushdb"]] : [];
     return [
       ["select", new CommandGenerator(this.random, this.#vocabulary).database()],
       ...commands,
@@ -56,8 +58,9 @@ export class Fuzzer extends Caller {
     const draw = new CommandGenerator(this.random, this.#vocabulary);
     const commands = Array.from({ length: 1 + this.random.below(TOGETHER_MAX) }, () => {
       const names = this.random.chance(RUN_PROBABILITY) ? RUNS : this.#vocabulary.commands;
-      return draw.command(this.random.pick(names)) as [string, ...string[]];
-    });
+      const name = this.random.pick(names);
+      return [...draw.preparationOf(name), draw.command(name)] as [string, ...string[]][];
+    }).flat();
     if (this.random.chance(SCRIPT_PROBABILITY)) {
       return [...commands, this.random.chance(0.2) ? ["script", "flush"] : ["script", "load", draw.script()]];
     }
@@ -79,7 +82,7 @@ export class Fuzzer extends Caller {
       ["dbsize"],
       ["randomkey"],
       ["script", "load", draw.script()],
-      ["swapdb", draw.database(), draw.database()],
+      this.replacesDatabases ? ["swapdb", draw.database(), draw.database()] : ["dbsize"],
     ]);
     return [command, draw.command(random.pick(this.#vocabulary.commands)) as [string, ...string[]]];
   }

@@ -24,6 +24,7 @@ export class TransactionClients {
   readonly #thinkMs: number;
   #hosts: readonly SimHost[];
   #isStopped = false;
+  #onLibrary: (() => void) | undefined;
 
   constructor(world: World, options: TransactionOptions) {
     const random = world.random.stream("transactions");
@@ -44,7 +45,9 @@ export class TransactionClients {
     return new ProgramRunner(this.#world, client, () => this.#hosts);
   }
 
-  start(): void {
+  /** `onLibrary` is called once, when the first function library has been loaded. */
+  start(onLibrary: () => void): void {
+    this.#onLibrary = onLibrary;
     for (const runner of this.#runners) this.#repeat(runner);
   }
 
@@ -53,6 +56,10 @@ export class TransactionClients {
       if (this.#isStopped) return;
       runner.run(() => {
         this.completed += 1;
+        if (this.#workloads.hasLibrary) {
+          this.#onLibrary?.();
+          this.#onLibrary = undefined;
+        }
         // Checking now and then ends a failing run near its violation.
         if (Number.isInteger(Math.sqrt(this.completed / 8))) this.check();
         this.#options.recorder.addUnjudged(1);

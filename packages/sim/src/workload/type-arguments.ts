@@ -3,6 +3,8 @@ import type { CommandGenerator } from "./command-generator.ts";
 type Arguments = (draw: CommandGenerator) => readonly string[];
 
 const MEMBERS = 600;
+/** The name of a set whose elements complete the patterns of SORT to the names of other keys. */
+export const INDEX = "index";
 
 const repeated = (count: number, make: () => readonly string[]): string[] => Array.from({ length: count }, make).flat();
 const member = (draw: CommandGenerator): string => `member-${draw.below(MEMBERS)}`;
@@ -25,7 +27,7 @@ function area(draw: CommandGenerator): string[] {
 const pattern = (draw: CommandGenerator): string =>
   draw.below(3) > 0 ? draw.keyOf("*") : draw.one("{any:*}a", `{any:*}hash->${member(draw)}`, "#");
 const sorting: Arguments = (draw) => [
-  draw.keyOf(draw.one("list", "list", "set", "sorted-set")),
+  draw.keyOf(draw.one(INDEX, INDEX, INDEX, "list", "set", "sorted-set")),
   ...(draw.below(5) === 0 ? [] : ["alpha"]),
   ...draw.maybe(["by", pattern(draw)]),
   ...draw.maybe(["get", pattern(draw)], ["get", "#", "get", pattern(draw)]),
