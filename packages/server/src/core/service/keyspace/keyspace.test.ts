@@ -218,5 +218,6 @@ test("CLUSTERSCAN covers all shards on the cluster port, and its cursor hashes t
   expect(client.ask("CLUSTERSCAN", "0", "MATCH", "{bar}*", "SLOT", "12182")).toEqual(["0", []]);
   expect(client.ask("CLUSTERSCAN", cursor, "SLOT", "3")).toBe("-ERR Cursor slot mismatch with SLOT argument");
   expect(client.ask("CLUSTERSCAN", "0", "SLOT", "16384")).toBe("-ERR Invalid or out of range slot");
+  expect(client.ask("CLUSTERSCAN", "0", "TYPE", "other")).toBe("-ERR unknown type name 'other'");
   expect(client.ask("CLUSTERSCAN", "5")).toBe("-ERR Invalid cursor");
 });
