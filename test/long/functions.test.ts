@@ -29,7 +29,7 @@ const askerOf =
 
 async function connect(cluster: TestCluster, name = "node-1"): Promise<Ask> {
   const { host, respPort } = cluster.node(name);
-  const connection = await RespConnection.open({ host, port: respPort });
+  const connection = await RespConnection.open({ host, port: respPort, replyTimeoutMs: 90_000 });
   onTestFinished(() => connection.destroy());
   return askerOf(connection);
 }

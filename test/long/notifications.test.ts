@@ -262,22 +262,29 @@ test("a tracked key is invalidated soon after its TTL, also behind many other ex
   /** Returns how long after `atMs` the cache was told. */
   const lagOf = async (write: string, read: string, atMs: number): Promise<number> => {
     await writer.ask(write.replace("TIME", `${atMs}`));
-    cache.invalidated = [];
-    await cache.ask(read);
     const isTold = (): boolean => cache.invalidated.some((key) => key === FLUSH || key === read.split(" ")[1]);
-    await expect.poll(isTold, { timeout: 60_000, interval: 20 }).toBe(true);
+    // An earlier flush, for example after a change of leader, says nothing about expiry.
+    do {
+      cache.invalidated = [];
+      const value = await cache.ask(read);
+      if (value === null) break;
+      await expect.poll(isTold, { timeout: 60_000, interval: 20 }).toBe(true);
+    } while (Date.now() < atMs);
     return Date.now() - atMs;
   };
   const lags = {
     "a short TTL": await lagOf("SET a 1 PXAT TIME", "GET a", Date.now() + 300),
     "a longer TTL": await lagOf("SET b 1 PXAT TIME", "GET b", Date.now() + 3_000),
-    "a field": await lagOf("HSETEX h PXAT TIME FIELDS 1 f 1", "HGETALL h", Date.now() + 300),
+    "a field": await lagOf("HSETEX h PXAT TIME FIELDS 1 f 1", "HGET h f", Date.now() + 300),
   };
+  console.log("milliseconds from expiry to invalidation:", lags);
   const waveMs = Date.now() + 20_000;
-  const fill = "for i = 1, 10000 do redis.call('set', ARGV[1] .. i, 1, 'pxat', ARGV[2]) end";
-  for (let at = 0; at < 10; at += 1) await writer.call(["EVAL", fill, "0", `wave-${at}-`, `${waveMs}`]);
+  for (let from = 0; from < 100_000; from += 2_000) {
+    const pairs = Array.from({ length: 2_000 }, (_, at) => [`wave-${from + at}`, "1"]);
+    await writer.call(["MSETEX", "2000", ...pairs.flat(), "PXAT", `${waveMs}`]);
+  }
   const behindWave = await lagOf("SET c 1 PXAT TIME", "GET c", Math.max(waveMs, Date.now() + 300) + 1);
-  console.log("milliseconds from expiry to invalidation:", { ...lags, "behind 100,000 keys": behindWave });
+  console.log("behind 100,000 keys:", behindWave);
   expect(Math.max(...Object.values(lags))).toBeLessThan(3_000);
   expect(behindWave).toBeLessThan(6_000);
 });

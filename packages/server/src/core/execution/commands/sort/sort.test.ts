@@ -65,7 +65,7 @@ test("a script looks at all slots only once, however often it sorts", () => {
     lookups += 1;
     return groupId(1);
   };
-  const libraries = { read: () => undefined, lock: () => undefined, replace: () => undefined };
+  const libraries = { read: () => undefined, readToReplace: () => undefined, replace: () => false };
   const scripts = new ShardScripts({ engine: testEngine, shardOf }, new ScriptTexts(), libraries);
   Object.assign(new Rows(), { scripts }).run("eval", "for i = 1, 20 do redis.call('sort', 'l', 'by', 'w*') end", "0");
   expect(lookups).toBeGreaterThan(SLOT_COUNT);

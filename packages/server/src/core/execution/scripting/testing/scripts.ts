@@ -7,9 +7,10 @@ function librariesInMemory(): LibraryStore {
   let current = Libraries.NONE;
   return {
     read: () => current,
-    lock: () => current,
+    readToReplace: () => current,
     replace(libraries) {
       current = libraries;
+      return true;
     },
   };
 }
