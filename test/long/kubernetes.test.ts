@@ -45,6 +45,9 @@ test("the chart passes Helm's linter, and rejects values that cannot work", asyn
   await expect(render(...SECURE, ...MUTUAL, "tls.clients=false")).rejects.toThrow("needs tls.existingSecret");
   await expect(render(...SECURE, ...MUTUAL, ...BACKUP, "tls.clientSecret=")).rejects.toThrow("Set tls.clientSecret");
   await expect(render(...SECURE, "settings.tlsCa=/etc/sherd-tls/ca.crt")).rejects.toThrow("the probes would lack");
+  await expect(render(...SECURE, "settings.respPort=6380")).rejects.toThrow("Remove settings.respPort");
+  const { ConfigMap } = await render(...SECURE, "settings.consoleHosts=db.example");
+  expect(ConfigMap?.data?.["sherd.yaml"]).toContain(`consoleHosts: ${SERVICE},db.example\n`);
   const { ServiceMonitor } = await render(...SECURE, ...MUTUAL, ...MONITOR);
   const tlsConfig = {
     cert: { secret: { name: "client", key: "tls.crt" } },

@@ -101,6 +101,11 @@ httpGet: { path: {{ last . }}, port: http, scheme: {{ if include "sherd.clientTl
 {{- if and (eq $clientAuth "require") (not .Values.tls.requireClientCertificate) -}}
 {{- fail "The settings require client certificates, which the probes would lack. Set tls.requireClientCertificate instead." -}}
 {{- end -}}
+{{- range list "cluster" "name" "join" "data" "host" "listen" "respPort" "clusterPort" "grpcPort" "peerPort" "httpPort" -}}
+{{- if hasKey $.Values.settings . -}}
+{{- fail (printf "Remove settings.%s. The chart sets the nodes' names, addresses and paths, because its Services, probes and volumes depend on them." .) -}}
+{{- end -}}
+{{- end -}}
 {{- if lt (int .Values.replicaCount) (int .Values.bootstrap.nodes) -}}
 {{- fail "replicaCount must be at least bootstrap.nodes. For a new cluster of one node, set bootstrap.nodes and bootstrap.replicas to 1." -}}
 {{- end -}}

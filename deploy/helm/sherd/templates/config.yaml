@@ -11,7 +11,8 @@
 {{- $_ := set $cluster "nodes" $nodes -}}
 {{- if .Values.bootstrap.done }}{{ $_ := set $cluster "begun" true }}{{ end -}}
 
-{{- $settings := dict "cluster" "cluster.json" "data" "/var/lib/sherd" "listen" "0.0.0.0" "insecure" .Values.insecure "consoleHosts" (include "sherd.service" .) -}}
+{{- $settings := dict "cluster" "cluster.json" "data" "/var/lib/sherd" "listen" "0.0.0.0" "insecure" .Values.insecure -}}
+{{- $consoleHosts := list (include "sherd.service" .) (join "," .Values.settings.consoleHosts) | compact | join "," -}}
 {{- if .Values.tls.existingSecret -}}
 {{- $_ := merge $settings (dict "peerTlsCert" "/etc/sherd-tls/tls.crt" "peerTlsKey" "/etc/sherd-tls/tls.key" "peerTlsCa" "/etc/sherd-tls/ca.crt") -}}
 {{- end -}}
@@ -28,7 +29,7 @@ metadata:
   labels: {{- include "sherd.labels" . | nindent 4 }}
 data:
   cluster.json: | {{- toPrettyJson $cluster | nindent 4 }}
-  sherd.yaml: | {{- mergeOverwrite $settings .Values.settings | toYaml | nindent 4 }}
+  sherd.yaml: | {{- mergeOverwrite $settings .Values.settings (dict "consoleHosts" $consoleHosts) | toYaml | nindent 4 }}
   {{- if .Values.tls.requireClientCertificate }}
   probe.cjs: | {{- .Files.Get "files/probe.cjs" | nindent 4 }}
   {{- end }}
