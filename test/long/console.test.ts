@@ -93,6 +93,36 @@ describe("on one cluster", () => {
     expect(await page.locator("main img, main script").count()).toBe(0);
   });
 
+  test("a value does not wait for a search, and a replaced search stops", async () => {
+    const page = await open(cluster, "data?key=user:1");
+    // This proxy holds back a search for `slow`, and everything behind it on its connection.
+    let searches = 0;
+    let held: (() => void)[] | undefined = [];
+    await page.routeWebSocket(/resp$/, (socket) => {
+      const node = socket.connectToServer();
+      let isBlocked = false;
+      socket.onMessage((message) => {
+        if (message.includes("slow*")) [isBlocked, searches] = [true, searches + 1];
+        // A smaller COUNT makes the search take several calls.
+        const send = (): void => node.send(Buffer.from(message.toString().replace("$4\r\n2000", () => "$2\r\n50")));
+        if (isBlocked && held !== undefined) held.push(send);
+        else send();
+      });
+    });
+    await page.reload();
+    await enter(page, "Key prefix", "slow");
+    await expect.poll(() => searches, { timeout: 30_000 }).toBe(1);
+    await page.evaluate('location.hash = "#/data?key=user:2"');
+    await expectText(card(page, "Value").locator("pre"), '{"id":2}');
+    await enter(page, "Key prefix", "user:249");
+    await expect.poll(() => held?.length, { timeout: 30_000 }).toBe(2);
+    for (const send of held) send();
+    held = undefined;
+    await expectText(page.locator(".keys"), /^user:249\s+string$/);
+    await expectText(card(page, "Keys").getByRole("status"), /^(1 key|Page 1)/);
+    expect(searches).toBe(1);
+  });
+
   test("keys of every type are created, edited and deleted", async () => {
     const page = await open(cluster, "data?db=3");
     await call("SELECT", "3");

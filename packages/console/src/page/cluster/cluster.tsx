@@ -1,6 +1,6 @@
 import { useState } from "preact/hooks";
 import type { ClusterView, MemberAction, NodeSummary } from "../../model/api.ts";
-import { count, duration, range, SLOT_COUNT, size, UNKNOWN } from "../../model/format.ts";
+import { count, duration, range, SLOT_COUNT, size } from "../../model/format.ts";
 import { actionsOn } from "../../model/plans.ts";
 import { useSignedIn } from "../common/hooks.ts";
 import { Badge, Card, Table } from "../common/parts.tsx";
@@ -130,9 +130,8 @@ function Progress({ reshard }: { readonly reshard: NonNullable<ClusterView["resh
         <span class="muted">
           {transfer?.source !== undefined &&
             `Copying ${range(transfer)} from shard ${transfer.source} to shard ${transfer.destination}. `}
-          Left to copy: {bytesLeft === undefined ? UNKNOWN : `about ${size(bytesLeft)}`}, at up to{" "}
-          {size(bytesPerSecond)}
-          /s.
+          {bytesLeft !== undefined && `About ${size(bytesLeft)} is left to copy. `}
+          The rate limit is {size(bytesPerSecond)}/s.
         </span>
       </p>
     </div>

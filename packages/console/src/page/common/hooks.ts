@@ -76,21 +76,23 @@ export function useSeries<T extends "history" | "load">(topic: T): Loaded<Series
   return refusal === undefined ? loaded : { error: new Error(refusal) };
 }
 
-/** Loads a value whenever an input changes. The previous value remains meanwhile, and an overtaken result is dropped. */
+/**
+ * Loads a value whenever an input changes. The previous value remains meanwhile. The signal aborts when the result is no
+ * longer needed, and that result is dropped.
+ */
 export function useLoad<Value>(
-  load: () => Promise<Value>,
+  load: (signal: AbortSignal) => Promise<Value>,
   inputs: readonly unknown[],
 ): Loaded<Value> & { readonly isLoading: boolean } {
   const [loaded, setLoaded] = useState<Loaded<Value> & { readonly inputs?: readonly unknown[] }>({});
   useEffect(() => {
-    let isCurrent = true;
-    load().then(
-      (value) => isCurrent && setLoaded({ value, inputs }),
-      (error: Error) => isCurrent && setLoaded({ error, inputs }),
+    const controller = new AbortController();
+    const { signal } = controller;
+    load(signal).then(
+      (value) => signal.aborted || setLoaded({ value, inputs }),
+      (error: Error) => signal.aborted || setLoaded({ error, inputs }),
     );
-    return () => {
-      isCurrent = false;
-    };
+    return () => controller.abort();
   }, inputs);
   return { ...loaded, isLoading: loaded.inputs?.every((input, at) => input === inputs[at]) !== true };
 }

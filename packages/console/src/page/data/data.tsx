@@ -65,7 +65,8 @@ function Keys({ database, cluster, selected, version, refresh }: KeysProps) {
   const [type, setType] = useState("");
   const [isCreating, setCreating] = useState(false);
   const first = useMemo(() => keyPages(unescaped(prefix), type), [database, prefix, type]);
-  const pages = usePages(database, first, version);
+  // The list has its own connection, so that a value does not wait behind a search.
+  const pages = usePages(useDatabase(database.number), first, version);
   const rows = pages.value?.rows;
   const tools = [
     <button type="button" class="quiet" aria-label="Refresh the keys" onClick={refresh}>

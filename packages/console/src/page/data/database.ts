@@ -58,6 +58,14 @@ export function useDatabase(number: number): Database {
   return database;
 }
 
+/** A search takes many calls. Once it is aborted it makes no more, because they would delay the search that replaces it. */
+const abortable = (caller: Caller, signal: AbortSignal): Caller => ({
+  async call(command, replyBytesMax) {
+    signal.throwIfAborted();
+    return await caller.call(command, replyBytesMax);
+  },
+});
+
 export interface Pages<Row> extends Loaded<Page<Row>> {
   readonly isLoading: boolean;
   /** The first page is 1. */
@@ -71,7 +79,7 @@ export function usePages<Row>(database: Database, first: ReadPage<Row>, version:
   const [visited, setVisited] = useState([first]);
   const trail = visited[0] === first ? visited : [first];
   const read = trail.at(-1) as ReadPage<Row>;
-  const loaded = useLoad(() => read(database), [read, version]);
+  const loaded = useLoad((signal) => read(abortable(database, signal)), [read, version]);
   const next = loaded.isLoading ? undefined : loaded.value?.next;
   return {
     ...loaded,

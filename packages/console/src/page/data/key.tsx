@@ -64,6 +64,7 @@ export function KeyView({ database, name, version, refresh }: Props) {
         </div>
       </header>
       <Failure error={error} />
+      {facts === undefined && error === undefined && <Empty>Loading …</Empty>}
       {facts?.type === "none" && <Empty>This key does not exist.</Empty>}
       {exists && (
         <p class="facts muted">

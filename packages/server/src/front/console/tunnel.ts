@@ -9,7 +9,7 @@ import { InputThrottle, ThrottledInput } from "../resp/input-throttle.ts";
 import { socketAddress } from "../resp/socket.ts";
 import { type Admitted, Refused } from "./service.ts";
 
-/** An open page has up to three. The limit leaves most HTTP connections to health checks and metrics. */
+/** An open page has up to four. The limit leaves most HTTP connections to health checks and metrics. */
 export const TUNNELS_MAX = 256;
 /** The page sends a large command in several messages, so that the connection's own limits on input apply. */
 const MESSAGE_BYTES_MAX = 256 * 1024;
