@@ -113,11 +113,13 @@ export class Recovery {
   attractLeader(): void {
     const key = "probe:traffic";
     const group = this.#handovers.ownerOf(slotOf(key));
-    const host = this.#intactHosts().find(({ node }) => node?.replicaOf(group)?.leads === false);
+    // A node whose clock has jumped stays ineligible after the faults.
+    const mayLead = ({ node }: SimHost): boolean => node?.components.hints.eligibility.isIneligible === false;
+    const host = this.#intactHosts().find((one) => mayLead(one) && one.node?.replicaOf(group)?.leads === false);
     if (host?.node === undefined || !clusterSettingsOf(host.node.map).leadersFollowTraffic) return;
     this.#until("a leader follows the traffic", this.#world.nowMs, `shard ${group} led by ${host.name}`, () => {
       for (let sent = 0; sent < ATTRACTING_READS; sent += 1) this.#ask(host, "get", key);
-      return host.node?.replicaOf(group)?.leads === true;
+      return host.node?.replicaOf(group)?.leads === true || !mayLead(host);
     });
     this.#world.coverage.count("leader attracted after the faults");
   }
