@@ -70,7 +70,7 @@ class FakeNode {
       requestLimits: REQUEST_LIMITS,
       largeRequests: LARGE_REQUEST_LIMITS,
       meter: { add: () => {} },
-      map: undefined as never,
+      map: { version: 0 } as never,
       recovery: undefined as never,
       shardOf: () => groupId(1),
       leaderOf: () => undefined,
