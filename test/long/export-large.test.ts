@@ -126,9 +126,9 @@ test.skipIf(valkeyVersion() === undefined)(
       redis.call('zadd', 'zset', i / 4, member)
       if i % 100 == 0 then redis.call('hpexpireat', 'a}hash{', '${EXPIRY_MS}', 'fields', 1, member) end
     end
-    for i = 1, 9 do redis.call('rpush', 'wide', string.rep(i, i < 5 and 1 or 4000000)) end
     ${FILL_STREAM}`,
     );
+    await run(from.connection, ...range(9).map((n) => `RPUSH wide ${`${n}`.repeat(n < 4 ? 1 : 4_000_000)}`));
     await run(from.connection, `PEXPIREAT list ${EXPIRY_MS}`, "XTRIM stream MINID 50", "XDEL stream 60-1 3000-1");
     const stateOf = async (connection: RespConnection): Promise<unknown> => [
       await lua(
@@ -406,6 +406,6 @@ test("small collections reach sherd with and without RESTORE, by users with the 
   );
   expect(copied).toContain("copied 5 keys");
   for (const user of ["fast", "reader"])
-    for (const command of ["FLUSHALL", "CLUSTER FORGET node", "CLIENT KILL ID 1"])
+    for (const command of ["FLUSHALL", "CLUSTER REMOVE node", "CLIENT KILL ID 1"])
       expect(await run(node, `ACL DRYRUN ${user} ${command}`)).not.toEqual(["OK"]);
 });
