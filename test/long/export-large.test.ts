@@ -406,6 +406,6 @@ test("small collections reach sherd with and without RESTORE, by users with the 
   );
   expect(copied).toContain("copied 5 keys");
   for (const user of ["fast", "reader"])
-    for (const command of ["FLUSHALL", "CLUSTER REMOVE node", "CLIENT KILL ID 1"])
+    for (const command of ["FLUSHALL", "CLUSTER REMOVE-NODE node", "CLIENT KILL ID 1"])
       expect(await run(node, `ACL DRYRUN ${user} ${command}`)).not.toEqual(["OK"]);
 });
