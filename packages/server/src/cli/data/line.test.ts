@@ -41,7 +41,7 @@ test("the parser of plain lines agrees with the general one, or declines, whatev
     '{"key":"","type":"hash","value":["a","1","b",""]}',
     '{"key":"k","type":"list","value":["a",","],"expiresAtMs":10}',
   ]) {
-    const changed = [...text].flatMap((_, at) =>
+    const changed = text.split("").flatMap((_, at) =>
       ["", '"', "\\", ",", "0", "999", "\t", "]", "}", ',"x"'].map(
         (part) => text.slice(0, at) + part + text.slice(at + 1),
       ),
