@@ -41,11 +41,13 @@ test("the parser of plain lines agrees with the general one, or declines, whatev
     '{"key":"","type":"hash","value":["a","1","b",""]}',
     '{"key":"k","type":"list","value":["a",","],"expiresAtMs":10}',
   ]) {
-    const changed = text.split("").flatMap((_, at) =>
-      ["", '"', "\\", ",", "0", "999", "\t", "]", "}", ',"x"'].map(
-        (part) => text.slice(0, at) + part + text.slice(at + 1),
-      ),
-    );
+    const changed = text
+      .split("")
+      .flatMap((_, at) =>
+        ["", '"', "\\", ",", "0", "999", "\t", "]", "}", ',"x"'].map(
+          (part) => text.slice(0, at) + part + text.slice(at + 1),
+        ),
+      );
     for (const line of [text, ...changed]) {
       const [plain, checked] = [true, false].map((assembles) =>
         new PlainLineParser(Buffer.from(`\n${line}\n`), assembles).parse(1),
