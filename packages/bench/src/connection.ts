@@ -47,7 +47,7 @@ class FakeNode {
       delete: (_slot, key) => rows.delete(toLatin1(key)),
       change: () => undefined,
       isUnexpired: () => true,
-      pages: undefined as never,
+      pages: { paging: { rowBytesMax: Number.POSITIVE_INFINITY } } as never,
       slotIn: (_database, slot) => slot,
       lastSwapOf: () => 0,
       latin1: toLatin1,
