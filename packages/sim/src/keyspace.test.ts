@@ -118,7 +118,7 @@ test.each(seedsFrom(1n, 1))(
 
     let walks = 0;
     let calm = false;
-    let at: { slot: number; place: number } | undefined = { slot: 0, place: 0 };
+    let at: { slot: number; cursorId: number } | undefined = { slot: 0, cursorId: 0 };
     const seen = new Set<string>();
     const attempts: number[] = [];
     const read = (): void => {
@@ -126,7 +126,7 @@ test.each(seedsFrom(1n, 1))(
       if (from === undefined) return;
       const attempt = attempts.push(0);
       const keysMax = 1 + random.below(40);
-      const request = { place: from.place, toSlot: LAST_SLOT, keysMax, pattern: undefined };
+      const request = { cursorId: from.cursorId, toSlot: LAST_SLOT, keysMax, pattern: undefined };
       scenario.ask(KEY_PAGE, from.slot, encodeKeyPageRequest(request), (reply) => {
         // Each client has one SCAN in flight. If its node loses power, the SCAN is sent to another node.
         if (attempt !== attempts.length) return;
@@ -142,7 +142,7 @@ test.each(seedsFrom(1n, 1))(
           expect(stays.filter((key) => !seen.has(key))).toEqual([]);
           walks += 1;
           seen.clear();
-          if (!calm) at = { slot: 0, place: 0 };
+          if (!calm) at = { slot: 0, cursorId: 0 };
         }
         scenario.world.after(random.below(20), read);
       });

@@ -45,7 +45,7 @@ export function bulkLoad(path: string, set: SortedDataSet): void {
   for (let at = 0; at < set.keys; at += 1) {
     const key = keyOf(keyspace, set.slot(at), RowClass.primary, set.key(at));
     value.set(set.value(at), ROW_HEADER.length);
-    writer.put(key, seal(key, value));
+    writer.put(key, withChecksum(key, value));
   }
   for (const [key, value] of others) if (key.compare(start) >= 0) writer.put(key, value);
   writer.close();
@@ -85,7 +85,7 @@ function countRows(keyspace: number, set: SortedDataSet): Row[] {
   const bytes = SLOTS_PER_COUNT_ROW * 4;
   return Array.from({ length: SLOT_COUNT / SLOTS_PER_COUNT_ROW }, (_, number) => {
     const key = keyOf(keyspace, SYSTEM_SLOT, RowClass.system, `count:${number}`);
-    return [key, seal(key, Buffer.concat([Buffer.from(counts.buffer, number * bytes, bytes)], bytes + 4))];
+    return [key, withChecksum(key, Buffer.concat([Buffer.from(counts.buffer, number * bytes, bytes)], bytes + 4))];
   });
 }
 
@@ -99,7 +99,7 @@ function keyOf(keyspace: number, slot: number, rowClass: number, name: string): 
 }
 
 /** Fills in the checksum, which is the last four bytes of `value`. */
-function seal(key: Buffer, value: Buffer): Buffer {
+function withChecksum(key: Buffer, value: Buffer): Buffer {
   value.writeUInt32LE(crc32(value.subarray(0, -4), crc32(key.subarray(KEYSPACE_BYTES))), value.length - 4);
   return value;
 }

@@ -5,7 +5,7 @@ import { LOG_WRITE_HANG_MS } from "../core/base/index.ts";
 /** A leadership transfer takes a few round trips. Beyond this time, an ordinary election is faster. */
 export const LEADERSHIP_TRANSFER_MS_MAX = 3_000;
 /**
- * Closing flushes the memtable and seals the write-ahead log. Beyond this time the disk is considered hung. No
+ * Closing flushes the memtable and closes the write-ahead log. Beyond this time the disk is considered hung. No
  * acknowledged write depends on a clean close.
  */
 export const CLOSE_MS_MAX = 10_000;

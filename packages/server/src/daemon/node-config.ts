@@ -102,7 +102,7 @@ export interface RunningNode {
     readonly clients?: CertificateFacts | undefined;
     readonly peers?: CertificateFacts | undefined;
   };
-  /** Closes the ports, flushes the store and seals the write-ahead log. */
+  /** Closes the ports, flushes the store and closes the write-ahead log. */
   close(): Promise<void>;
   /** Describes which component is being closed and for how long, for error messages. */
   readonly closing?: string | undefined;

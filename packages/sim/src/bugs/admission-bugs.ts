@@ -8,7 +8,7 @@ export const slicedReadNotRestarted: Sabotage = {
     admission.wait = (turn, ...rest) => {
       const runTimeSlice = turn.runTimeSlice.bind(turn);
       turn.runTimeSlice = (workMax) => {
-        if ("partsPlace" in turn) turn.partsPlace = Number.MAX_SAFE_INTEGER;
+        if ("partsLsn" in turn) turn.partsLsn = Number.MAX_SAFE_INTEGER;
         return runTimeSlice(workMax);
       };
       wait(turn, ...rest);

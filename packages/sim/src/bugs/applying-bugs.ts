@@ -1,5 +1,5 @@
-import { type CommandSpec, errorReply, NOT_RESIDENT } from "sherd/core/execution/commands";
-import { PLACES, replaceMethods, type Sabotage } from "../node/index.ts";
+import { type CommandSpec, errorReply, CACHE_MISS } from "sherd/core/execution/commands";
+import { LSNS_PER_ENTRY, replaceMethods, type Sabotage } from "../node/index.ts";
 
 type Run = NonNullable<CommandSpec["run"]>;
 
@@ -33,7 +33,7 @@ export const entryPositionLost: Sabotage = {
 /** All writes of one entry get the same version, so WATCH misses a change between two commands of that entry. */
 export const versionOfEntry: Sabotage = {
   commands: changed((run) => (context, slot, args) => {
-    const version = context.version - (context.version % PLACES);
+    const version = context.version - (context.version % LSNS_PER_ENTRY);
     return run(version === 0 ? context : replaceMethods(context, { version }), slot, args);
   }),
 };
@@ -45,7 +45,7 @@ export const rejectedOnCacheMiss: Sabotage = {
     return changed((run) => (context, slot, args) => {
       if (missed === context.version) return errorReply("ERR", "too many rows");
       const reply = run(context, slot, args);
-      missed = reply === NOT_RESIDENT ? context.version : 0;
+      missed = reply === CACHE_MISS ? context.version : 0;
       return reply;
     })(commandOf, wallMs);
   },

@@ -4,7 +4,7 @@ import { BatchRows } from "sherd/core/execution/cross-shard";
 import {
   DecisionFeature,
   HeldBatch,
-  NO_CHAIN,
+  NO_PIPELINE,
   ParticipantFeature,
   RowContext,
   ShardKeyHistory,
@@ -37,10 +37,10 @@ function withOldVersion<Row extends RowHead>(
   return row && version ? { ...row, version } : row;
 }
 
-const chainsDropped: Sabotage = {
+const pipelineIdsDropped: Sabotage = {
   node: (node) =>
     replaceMethods(node, {
-      execute: (request) => node.execute(Object.assign(request, { chain: NO_CHAIN })),
+      execute: (request) => node.execute(Object.assign(request, { pipelineId: NO_PIPELINE })),
     }),
 };
 
@@ -167,8 +167,8 @@ export const crossShardBugs: readonly Bug[] = [
     what: "a new coordinator aborts its predecessor's last batch even if that has a commit record",
     make: () =>
       patched(ParticipantFeature, ({ finish }) => ({
-        finish({ upTo, committed }, place) {
-          return finish.call(this, { upTo, committed: upTo.counter === 0 ? upTo : committed }, place);
+        finish({ upTo, committed }, lsn) {
+          return finish.call(this, { upTo, committed: upTo.counter === 0 ? upTo : committed }, lsn);
         },
       })),
     ...MIXED,
@@ -221,8 +221,8 @@ export const crossShardBugs: readonly Bug[] = [
   },
   {
     name: "escalated-write-overtaken",
-    what: "writes have no chain, so a pipelined write overtakes one that was referred to the coordinator",
-    make: () => chainsDropped,
+    what: "writes have no pipeline id, so a pipelined write overtakes one that was referred to the coordinator",
+    make: () => pipelineIdsDropped,
     ...MIXED,
     foundBySeed: 3n,
   },

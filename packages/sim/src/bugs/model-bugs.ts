@@ -1,5 +1,5 @@
 import { latin1, latin1Bytes } from "sherd/core/base";
-import { type CollectionPages, type CommandSpec, NIL_ARRAY, NOT_RESIDENT } from "sherd/core/execution/commands";
+import { type CollectionPages, type CommandSpec, NIL_ARRAY, CACHE_MISS } from "sherd/core/execution/commands";
 import { decodeKeyOffer, KEY_WAIT } from "sherd/core/execution/state-machine";
 import type { Request } from "sherd/core/node";
 import { idOf } from "sherd/core/storage/btree";
@@ -42,14 +42,14 @@ const failedScriptUndone = commands(["eval", "evalsha"], (run) => (context, slot
   });
   const deferring = replaceMethods(context, { pages, change: (rows) => void writes.push(() => context.change(rows)) });
   const reply = run(deferring, slot, args);
-  if (reply !== NOT_RESIDENT && reply.type !== "error") for (const write of writes) write();
+  if (reply !== CACHE_MISS && reply.type !== "error") for (const write of writes) write();
   return reply;
 });
 
 /** Versions are log positions, so every replica drops the same replies. */
 const poppedElementLost = commands(["blpop", "bzpopmin"], (run) => (context, slot, args) => {
   const reply = run(context, slot, args);
-  return reply !== NOT_RESIDENT && reply.type === "array" && context.version % 3 === 0 ? NIL_ARRAY : reply;
+  return reply !== CACHE_MISS && reply.type === "array" && context.version % 3 === 0 ? NIL_ARRAY : reply;
 });
 
 /** The first argument starts with a u8 kind and the u32 number of milliseconds waited. */

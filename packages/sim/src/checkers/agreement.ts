@@ -15,7 +15,7 @@ import { type ConfState, type Entry, type GroupStart, type Ready, Role } from "s
 import type { ClusterMap } from "sherd/core/replication/cluster";
 import { decodeMessage, MessageTag } from "sherd/core/replication/messages";
 import type { Log } from "sherd/core/storage/wal";
-import { type NodeWatcher, PLACES, type Place, REFERRED, type RowChange } from "../node/index.ts";
+import { type NodeWatcher, LSNS_PER_ENTRY, type Lsn, REFERRED, type RowChange } from "../node/index.ts";
 import { Violation, type World } from "../world/index.ts";
 import { ConfigurationHistory, NodeConfigurations } from "./configurations.ts";
 import { Durability } from "./durability.ts";
@@ -71,21 +71,21 @@ export class Agreement {
 
   committed(group: GroupId, entry: Entry, by: string): void {
     const what = `term ${entry.term}, kind ${entry.kind}, ${entry.data.length} bytes, crc ${crc32(entry.data)}`;
-    const place = `group ${group}, index ${entry.index}`;
-    const isNew = !this.#entries.has(place);
-    this.#agree(this.#entries, "committed entries match", place, { by, what });
+    const lsn = `group ${group}, index ${entry.index}`;
+    const isNew = !this.#entries.has(lsn);
+    this.#agree(this.#entries, "committed entries match", lsn, { by, what });
     this.configurations.committed(group, entry);
     if (group === META_GROUP) return;
     const { flushes, batches, hasUncertainSwap } = this.sessions.committed(group, entry);
     if (hasUncertainSwap) this.rows.stopComparing(group);
     for (const flush of flushes) this.rows.flushed(group, flush);
     for (const batch of batches) {
-      this.handovers.written(group, batch.place, batch.rows);
-      this.rows.record(group, batch.place, batch.rows);
-      const handover = this.handovers.finished(group, batch.place, batch.changes);
+      this.handovers.written(group, batch.lsn, batch.rows);
+      this.rows.record(group, batch.lsn, batch.rows);
+      const handover = this.handovers.finished(group, batch.lsn, batch.changes);
       if (handover === undefined) continue;
       this.#world.trace.event(`slots ${JSON.stringify(handover)} are handed over`);
-      this.rows.handOver(handover, batch.place, (shard) => this.sessions.databasesOf(shard));
+      this.rows.handOver(handover, batch.lsn, (shard) => this.sessions.databasesOf(shard));
     }
     if (!isNew) return;
     for (const { sender, isPipelined } of this.sessions.retriesIn(group, entry.index)) {
@@ -93,16 +93,16 @@ export class Agreement {
     }
   }
 
-  effects(group: GroupId, place: Place, what: string, by: string): void {
-    const where = `group ${group}, index ${Math.floor(place / PLACES)}, position ${place % PLACES}`;
+  effects(group: GroupId, lsn: Lsn, what: string, by: string): void {
+    const where = `group ${group}, index ${Math.floor(lsn / LSNS_PER_ENTRY)}, position ${lsn % LSNS_PER_ENTRY}`;
     this.#agree(this.#effects, "replicas apply entries identically", where, { by, what });
   }
 
-  #agree(reports: Map<string, NodeReport>, invariant: string, place: string, now: NodeReport): void {
-    const before = reports.get(place);
-    if (before === undefined) reports.set(place, now);
+  #agree(reports: Map<string, NodeReport>, invariant: string, lsn: string, now: NodeReport): void {
+    const before = reports.get(lsn);
+    if (before === undefined) reports.set(lsn, now);
     else if (before.what !== now.what) {
-      throw new Violation(invariant, `${place}: ${before.by} had ${before.what}; ${now.by} has ${now.what}`);
+      throw new Violation(invariant, `${lsn}: ${before.by} had ${before.what}; ${now.by} has ${now.what}`);
     }
   }
 }
@@ -123,14 +123,14 @@ class Watcher implements NodeWatcher {
   /** The slots of each replica that were checked last. */
   readonly #reports: Map<GroupId, SlotReport> = new Map();
   /** The position that the current process applied last in each group. */
-  readonly #last: Map<GroupId, Place> = new Map();
+  readonly #last: Map<GroupId, Lsn> = new Map();
   /** The groups whose applied position may jump, because they received a snapshot. */
   readonly #jumping: Set<GroupId> = new Set();
   /** The effects of the step that is being applied. A step is one command, or a whole entry at format level 1. */
   #applying:
     | {
         readonly group: GroupId;
-        readonly place: Place;
+        readonly lsn: Lsn;
         readonly level: Level;
         effects: string;
         readonly commands: string[];
@@ -223,16 +223,16 @@ class Watcher implements NodeWatcher {
   }
 
   onEffect(
-    place: Place,
+    lsn: Lsn,
     level: Level,
     group: GroupId,
     command: string,
     effect: string,
     changes: readonly RowChange[],
   ): void {
-    if (this.#applying?.place !== place || this.#applying.group !== group) {
+    if (this.#applying?.lsn !== lsn || this.#applying.group !== group) {
       this.#finish();
-      this.#applying = { group, place, level, effects: "", commands: [], changes: [] };
+      this.#applying = { group, lsn, level, effects: "", commands: [], changes: [] };
     }
     this.#applying.effects += `${command} ${effect}; `;
     this.#applying.commands.push(command);
@@ -259,7 +259,7 @@ class Watcher implements NodeWatcher {
     const { report } = slotSource.ownership;
     if (this.#reports.get(group) === report) return;
     this.#reports.set(group, report);
-    const end = (applied.index + 1) * PLACES + applied.commandsApplied;
+    const end = (applied.index + 1) * LSNS_PER_ENTRY + applied.commandsApplied;
     this.#agreement.handovers.checkReplica(this.#name, group, end, report);
   }
 
@@ -283,24 +283,24 @@ class Watcher implements NodeWatcher {
   #finish(): void {
     const step = this.#applying;
     if (step === undefined) return;
-    const { group, place, level, commands } = step;
+    const { group, lsn, level, commands } = step;
     this.#applying = undefined;
-    if (level === LEVEL_1) this.#agreement.sessions.appliedEntry(group, place / PLACES, commands, this.#name);
+    if (level === LEVEL_1) this.#agreement.sessions.appliedEntry(group, lsn / LSNS_PER_ENTRY, commands, this.#name);
     else {
       const isReferred = step.effects.endsWith(` ${REFERRED}; `);
       this.#agreement.sessions.applied(
         group,
-        place,
+        lsn,
         commands[0] as string,
         this.#name,
         this.#last.get(group),
         isReferred,
       );
     }
-    if (!this.#jumping.has(group)) this.#last.set(group, place);
-    this.#agreement.effects(group, place, step.effects, this.#name);
-    this.#agreement.handovers.written(group, place, step.changes);
-    this.#agreement.rows.applied(group, place, step.changes);
+    if (!this.#jumping.has(group)) this.#last.set(group, lsn);
+    this.#agreement.effects(group, lsn, step.effects, this.#name);
+    this.#agreement.handovers.written(group, lsn, step.changes);
+    this.#agreement.rows.applied(group, lsn, step.changes);
   }
 }
 
@@ -316,13 +316,13 @@ export interface ReplicaState {
 export function compareStates(states: readonly ReplicaState[]): void {
   const first = new Map<string, ReplicaState>();
   for (const state of states) {
-    const place = `group ${state.group}, index ${state.applied}`;
-    const other = first.get(place);
-    if (other === undefined) first.set(place, state);
+    const lsn = `group ${state.group}, index ${state.applied}`;
+    const other = first.get(lsn);
+    if (other === undefined) first.set(lsn, state);
     else if (other.digest !== state.digest) {
       throw new Violation(
         "replicas have identical rows",
-        `${place}: the rows of ${other.node} and ${state.node} differ`,
+        `${lsn}: the rows of ${other.node} and ${state.node} differ`,
       );
     }
   }

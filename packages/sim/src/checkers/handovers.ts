@@ -1,6 +1,6 @@
 import { type GroupId, hashSlotOf, SLOT_COUNT, type Slot, type SlotRange } from "sherd/core/base";
 import type { ShardChanges, SlotReport } from "sherd/core/execution/state-machine";
-import type { Place, RowChange } from "../node/index.ts";
+import type { Lsn, RowChange } from "../node/index.ts";
 import { Violation } from "../world/index.ts";
 
 /** A committed change of owner. */
@@ -12,9 +12,9 @@ export interface Handover {
   readonly moment: number;
 }
 
-/** From `place` on, a shard owns the range, or no longer. */
+/** From `lsn` on, a shard owns the range, or no longer. */
 interface Step {
-  readonly place: Place;
+  readonly lsn: Lsn;
   readonly range: SlotRange;
   readonly owns: boolean;
 }
@@ -93,32 +93,32 @@ export class Handovers {
     this.all.push({ range: { from, to }, source, destination: acquisition.group, moment: this.#moment() });
   }
 
-  /** Takes the changes that a shard applies at `place`. Returns the handover if they give it slots. */
-  finished(group: GroupId, place: Place, changes: ShardChanges): Handover | undefined {
+  /** Takes the changes that a shard applies at `lsn`. Returns the handover if they give it slots. */
+  finished(group: GroupId, lsn: Lsn, changes: ShardChanges): Handover | undefined {
     const acquired = acquiredRangeOf(changes);
     const range = changes.release?.range ?? acquired;
     if (range === undefined) return undefined;
-    this.#steps.set(group, [...(this.#steps.get(group) ?? []), { place, range, owns: acquired !== undefined }]);
+    this.#steps.set(group, [...(this.#steps.get(group) ?? []), { lsn, range, owns: acquired !== undefined }]);
     return acquired && this.all.findLast(({ destination }) => destination === group);
   }
 
   /** Checks the rows that a command or a batch has written. */
-  written(group: GroupId, place: Place, changes: readonly RowChange[]): void {
+  written(group: GroupId, lsn: Lsn, changes: readonly RowChange[]): void {
     for (const { slot: stored, key } of changes) {
       const slot = hashSlotOf(stored) as Slot;
-      const step = this.#steps.get(group)?.findLast((one) => one.place < place && contains(one.range, slot));
+      const step = this.#steps.get(group)?.findLast((one) => one.lsn < lsn && contains(one.range, slot));
       if (!(step?.owns ?? this.#firstOwnerOf(slot) === group)) {
-        throw broken(`shard ${group} writes the key ${key} at position ${place}, where it does not own slot ${slot}`);
+        throw broken(`shard ${group} writes the key ${key} at position ${lsn}, where it does not own slot ${slot}`);
       }
       if (this.recentSlots.push(slot) > RECENT_SLOTS) this.recentSlots.shift();
     }
   }
 
   /** Checks what a replica owns after it has applied all positions below `end`. */
-  checkReplica(node: string, group: GroupId, end: Place, { owned }: SlotReport): void {
+  checkReplica(node: string, group: GroupId, end: Lsn, { owned }: SlotReport): void {
     const expected = this.#firstLayout().map((owner) => owner === group);
-    for (const { place, range, owns } of this.#steps.get(group) ?? []) {
-      if (place < end) expected.fill(owns, range.from, range.to + 1);
+    for (const { lsn, range, owns } of this.#steps.get(group) ?? []) {
+      if (lsn < end) expected.fill(owns, range.from, range.to + 1);
     }
     const found = new Array<boolean>(SLOT_COUNT).fill(false);
     for (const { from, to } of owned) found.fill(true, from, to + 1);

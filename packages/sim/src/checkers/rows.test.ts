@@ -1,6 +1,6 @@
 import { crc32, groupId, latin1, latin1Bytes, slot } from "sherd/core/base";
 import { expect, test } from "vitest";
-import { PLACES } from "../node/index.ts";
+import { LSNS_PER_ENTRY } from "../node/index.ts";
 import { AppliedRows } from "./rows.ts";
 
 const group = groupId(1);
@@ -29,10 +29,10 @@ function row(version: number, payload: string, expiresAtMs = 0): Uint8Array {
 
 /** The index row that says when a key of slot 5 ends. */
 function ending(expiresAtMs: number, name: string): [string, Uint8Array] {
-  const place = new Uint8Array(10);
-  new DataView(place.buffer).setBigUint64(0, BigInt(expiresAtMs));
-  new DataView(place.buffer).setUint16(8, 5);
-  return [key(SPACE, 0xffff, 0x42, latin1(place) + name), new Uint8Array(4)];
+  const lsn = new Uint8Array(10);
+  new DataView(lsn.buffer).setBigUint64(0, BigInt(expiresAtMs));
+  new DataView(lsn.buffer).setUint16(8, 5);
+  return [key(SPACE, 0xffff, 0x42, latin1(lsn) + name), new Uint8Array(4)];
 }
 
 /** The system row that says how many keys the slots 0 to 127 have: some in slot 5, else none. */
@@ -71,8 +71,8 @@ function reference(): AppliedRows {
     key: name,
     row: { version, checksum: crc32(latin1Bytes(payload)), expiresAtMs: 0 },
   });
-  rows.applied(group, 3 * PLACES, [put("a", 3, "x"), put("b", 3, "y")]);
-  rows.applied(group, 7 * PLACES, [put("a", 7, "z"), { slot: slot(5), key: "b", row: undefined }]);
+  rows.applied(group, 3 * LSNS_PER_ENTRY, [put("a", 3, "x"), put("b", 3, "y")]);
+  rows.applied(group, 7 * LSNS_PER_ENTRY, [put("a", 7, "z"), { slot: slot(5), key: "b", row: undefined }]);
   return rows;
 }
 
@@ -102,14 +102,14 @@ test("expects the rows of the applied commands of a partly applied entry", () =>
   const within: [string, Uint8Array] = [key(SPACE, 0xffff, 0x40, "applied"), position];
   const rows = reference();
   for (const at of [0, 1]) {
-    const version = 8 * PLACES + at;
+    const version = 8 * LSNS_PER_ENTRY + at;
     rows.applied(group, version, [
       { slot: slot(5), key: "a", row: { version, checksum: crc32(latin1Bytes("w")), expiresAtMs: 0 } },
     ]);
   }
   const found = (version: number) => () => rows.check("n1", new Map([...image(7, { a: row(version, "w") }), within]));
-  expect(found(8 * PLACES)).not.toThrow();
-  expect(found(8 * PLACES + 1)).toThrow(
+  expect(found(8 * LSNS_PER_ENTRY)).not.toThrow();
+  expect(found(8 * LSNS_PER_ENTRY + 1)).toThrow(
     "applied 7 and 1 commands: key 5 a is of version 65537, but should be of version 65536",
   );
   expect(found(7)).toThrow("should be of version 65536");
@@ -122,7 +122,7 @@ test("ignores a keyspace that is not live", () => {
 test("checks the key counts and the expiry index", () => {
   const found = (...beside: readonly [string, Uint8Array][]): (() => void) => {
     const rows = reference();
-    rows.applied(group, 9 * PLACES, [{ slot: slot(5), key: "e", row: { version: 9, checksum: 0, expiresAtMs: 700 } }]);
+    rows.applied(group, 9 * LSNS_PER_ENTRY, [{ slot: slot(5), key: "e", row: { version: 9, checksum: 0, expiresAtMs: 700 } }]);
     const all = image(9, { a: row(7, "z"), e: row(9, "", 700) });
     return () => rows.check("n1", new Map([...all, ...beside]));
   };

@@ -8,7 +8,7 @@ import {
   SLOT_COUNT,
   type Slot,
 } from "sherd/core/base";
-import { PLACES, type Place, type RowChange } from "../node/index.ts";
+import { LSNS_PER_ENTRY, type Lsn, type RowChange } from "../node/index.ts";
 import { Violation } from "../world/index.ts";
 import type { Handover } from "./handovers.ts";
 import { StoredPages } from "./pages.ts";
@@ -16,7 +16,7 @@ import type { Flush } from "./session-table.ts";
 import { StoredSlots } from "./stored-slots.ts";
 
 interface Version {
-  readonly place: Place;
+  readonly lsn: Lsn;
   readonly row: RowChange["row"];
 }
 
@@ -119,16 +119,16 @@ export class AppliedRows {
   }
 
   /** Records the changes from the first replica that applies a position. `Agreement` checks that the others match. */
-  applied(group: GroupId, place: Place, changes: readonly RowChange[]): void {
-    if (place <= (this.#highest.get(group) ?? 0)) return;
-    this.#highest.set(group, place);
-    this.record(group, place, changes);
+  applied(group: GroupId, lsn: Lsn, changes: readonly RowChange[]): void {
+    if (lsn <= (this.#highest.get(group) ?? 0)) return;
+    this.#highest.set(group, lsn);
+    this.record(group, lsn, changes);
   }
 
   /**
    * Records the changes of one position. Those of a cross-shard batch are known before earlier commands are applied.
    */
-  record(group: GroupId, place: Place, changes: readonly RowChange[]): void {
+  record(group: GroupId, lsn: Lsn, changes: readonly RowChange[]): void {
     let keys = this.#versions.get(group);
     if (keys === undefined) {
       keys = new Map();
@@ -137,15 +137,15 @@ export class AppliedRows {
     for (const { slot, key, row } of changes) {
       const name = `${slot} ${key}`;
       const versions = keys.get(name);
-      if (versions === undefined) keys.set(name, [{ place, row }]);
-      else versions.splice(versions.findLastIndex((version) => version.place <= place) + 1, 0, { place, row });
+      if (versions === undefined) keys.set(name, [{ lsn, row }]);
+      else versions.splice(versions.findLastIndex((version) => version.lsn <= lsn) + 1, 0, { lsn, row });
     }
   }
 
-  /** From `place` on, the destination must have exactly the rows that the source had last, however they were copied. */
+  /** From `lsn` on, the destination must have exactly the rows that the source had last, however they were copied. */
   handOver(
     { range, source, destination }: Handover,
-    place: Place,
+    lsn: Lsn,
     databasesOf: (group: GroupId) => readonly number[],
   ): void {
     if (this.#unknown.has(source)) return this.stopComparing(destination);
@@ -157,9 +157,9 @@ export class AppliedRows {
       row: undefined,
     }));
     const copies = rowsOf(source).map(([name, versions]): RowChange => {
-      const { place: writtenAt, row } = versions.at(-1) as Version;
-      const flushOf = (isGone: boolean): Place => this.#flushedBefore(Number.POSITIVE_INFINITY, source, name, isGone);
-      const isAtFlush = writtenAt === flushOf(true) - (flushOf(true) % PLACES);
+      const { lsn: writtenAt, row } = versions.at(-1) as Version;
+      const flushOf = (isGone: boolean): Lsn => this.#flushedBefore(Number.POSITIVE_INFINITY, source, name, isGone);
+      const isAtFlush = writtenAt === flushOf(true) - (flushOf(true) % LSNS_PER_ENTRY);
       const kept = writtenAt < flushOf(true) ? UNCERTAIN_ROW : row && { ...row, version: IMPORTED };
       const database = databasesOf(destination)[databasesOf(source).indexOf(databaseOf(slotOfName(name)))] as number;
       return {
@@ -168,7 +168,7 @@ export class AppliedRows {
         row: isAtFlush ? UNCERTAIN_ROW : writtenAt < flushOf(false) ? undefined : kept,
       };
     });
-    this.record(destination, place, [...deletions, ...copies]);
+    this.record(destination, lsn, [...deletions, ...copies]);
   }
 
   flushed(group: GroupId, flush: Flush): void {
@@ -186,11 +186,11 @@ export class AppliedRows {
    * Returns the position of the last FLUSHALL or FLUSHDB of the row's database before `end`, or 0. A flush that may
    * have been refused counts only if the row is gone.
    */
-  #flushedBefore(end: Place, group: GroupId, name: string, isGone: boolean): Place {
+  #flushedBefore(end: Lsn, group: GroupId, name: string, isGone: boolean): Lsn {
     const own = databaseOf(slotOfName(name));
-    const isOf = ({ place, database = own, mayBeRefused = false }: Flush): boolean =>
-      place < end && database === own && (isGone || !mayBeRefused);
-    return this.#flushes.get(group)?.findLast(isOf)?.place ?? 0;
+    const isOf = ({ lsn, database = own, mayBeRefused = false }: Flush): boolean =>
+      lsn < end && database === own && (isGone || !mayBeRefused);
+    return this.#flushes.get(group)?.findLast(isOf)?.lsn ?? 0;
   }
 
   check(node: string, image: ReadonlyMap<string, Uint8Array>): void {
@@ -202,7 +202,7 @@ export class AppliedRows {
       groups.add(group);
       if (applied === undefined) throw broken(`${node}: group ${group} has rows without an applied index`);
       const where = `${node}: group ${group}, applied ${applied}${done === 0 ? "" : ` and ${done} commands`}`;
-      const end = (applied + 1) * PLACES + done;
+      const end = (applied + 1) * LSNS_PER_ENTRY + done;
       checkDerived(where, keyspace);
       const { slots } = keyspace;
       keyspace.pages.check(where, slots);
@@ -211,12 +211,12 @@ export class AppliedRows {
       for (const [name, versions] of this.#versions.get(group) ?? []) {
         if (slots?.owns(slotOfName(name)) === false) continue;
         const flushed = this.#flushedBefore(end, group, name, !rows.has(name));
-        const last = versions.findLast(({ place }) => place < end);
-        const expected = last === undefined || last.place < flushed ? undefined : last.row;
+        const last = versions.findLast(({ lsn }) => lsn < end);
+        const expected = last === undefined || last.lsn < flushed ? undefined : last.row;
         const found = rows.get(name);
         rows.delete(name);
         // At format level 1, it is unknown whether the row was written before or after a FLUSHALL in the same entry.
-        if (last !== undefined && last.place === flushed - (flushed % PLACES)) continue;
+        if (last !== undefined && last.lsn === flushed - (flushed % LSNS_PER_ENTRY)) continue;
         // A key with a TTL is deleted when log time passes its expiry, not by a recorded command.
         if (expected !== undefined && expected.expiresAtMs !== 0) continue;
         const hasVersion =

@@ -11,7 +11,7 @@ import { commandByName } from "sherd/core/execution/commands";
 import { type CommandOrigin, EntryEncoder, Opcode, SESSION_LIMITS } from "sherd/core/execution/state-machine";
 import { BOOTSTRAP, type Entry, EntryKind } from "sherd/core/raft";
 import { beforeEach, expect, test } from "vitest";
-import { PLACES } from "../node/index.ts";
+import { LSNS_PER_ENTRY } from "../node/index.ts";
 import { SessionTable } from "./session-table.ts";
 
 const GROUP = groupId(1);
@@ -20,7 +20,7 @@ const opcodeOf = (name: string): number => commandByName(latin1Bytes(name))?.opc
 let table: SessionTable;
 let last: Index;
 /** Opened at the first position of the first entry. */
-const SESSION = (BOOTSTRAP.index + 1) * PLACES;
+const SESSION = (BOOTSTRAP.index + 1) * LSNS_PER_ENTRY;
 
 type Written = readonly [opcode: number, origin?: CommandOrigin];
 
@@ -58,8 +58,8 @@ test("the next command of a session takes effect, as does every command without 
 
 test("a replica must not skip an expected command, wherever its process started", () => {
   const index = commit([set(1), set(1), [opcodeOf("incr")], set(2)]);
-  const at = (position: number): number => index * PLACES + position;
-  expect(() => table.applied(GROUP, at(0), "set", "n1", at(-PLACES))).not.toThrow();
+  const at = (position: number): number => index * LSNS_PER_ENTRY + position;
+  expect(() => table.applied(GROUP, at(0), "set", "n1", at(-LSNS_PER_ENTRY))).not.toThrow();
   expect(() => table.applied(GROUP, at(2), "incr", "n1", at(0))).not.toThrow();
   expect(() => table.applied(GROUP, at(2), "incr", "n1")).not.toThrow();
   expect(() => table.applied(GROUP, at(3), "set", "n1", at(2))).not.toThrow();

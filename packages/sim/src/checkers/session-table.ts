@@ -11,7 +11,7 @@ import {
   decodeSessionNumber,
   EntryDecoder,
   LOCK_CODEC,
-  NO_CHAIN,
+  NO_PIPELINE,
   NO_SESSION,
   Opcode,
   PREPARE_CODEC,
@@ -20,7 +20,7 @@ import {
   type ShardChanges,
 } from "sherd/core/execution/state-machine";
 import { BOOTSTRAP, type Entry, EntryKind } from "sherd/core/raft";
-import { PLACES, type Place, type RowChange } from "../node/index.ts";
+import { LSNS_PER_ENTRY, type Lsn, type RowChange } from "../node/index.ts";
 import { Violation } from "../world/index.ts";
 import { ClientSessionModel } from "./client-sessions.ts";
 import { rowsOf, TwoPhaseModel } from "./two-phase.ts";
@@ -48,7 +48,7 @@ interface Logged {
   readonly isDue: boolean;
   /** The replicas may have dropped the command's session. */
   readonly mayBeDropped: boolean;
-  readonly chain: number;
+  readonly pipelineId: number;
   /** The session and sequence number, if the session is a client's own. */
   readonly number: string | undefined;
 }
@@ -59,7 +59,7 @@ export interface EntryChanges {
   /** A SWAPDB may have been refused, so the model no longer knows the store's numbers of the databases. */
   hasUncertainSwap: boolean;
   /** The rows of the cross-shard batches that the entry finishes. */
-  readonly batches: { readonly place: Place; readonly rows: readonly RowChange[]; readonly changes: ShardChanges }[];
+  readonly batches: { readonly lsn: Lsn; readonly rows: readonly RowChange[]; readonly changes: ShardChanges }[];
 }
 
 /** A command that had taken effect and was committed again, because its sender did not get the reply. */
@@ -77,10 +77,10 @@ interface Group {
   readonly clients: ClientSessionModel;
   /** The client commands of each entry, in order, by entry index. */
   readonly commands: Map<number, readonly Logged[]>;
-  /** The chains of the commands that were referred to the coordinator. */
+  /** The pipelines of the commands that were referred to the coordinator. */
   readonly referred: Set<number>;
   /** Where each number of a client's session has run. */
-  readonly places: Map<string, Place>;
+  readonly places: Map<string, Lsn>;
   /**
    * A batch of the coordinator has used clients' sessions here, or may have changed whether one has expired.
    * The log does not show those changes.
@@ -132,16 +132,16 @@ export class SessionTable {
     if (entry.index !== state.next) return changes;
     state.next += 1;
     if (entry.kind !== EntryKind.normal || entry.data.length === 0) return changes;
-    const commands = commandsOf(state, entry, (command, place) => {
+    const commands = commandsOf(state, entry, (command, lsn) => {
       const mayBeRefused = this.twoPhase.mayHoldLocks(group) || mayBeDropped(state, command);
-      runOperation(state, command, place, changes, mayBeRefused);
+      runOperation(state, command, lsn, changes, mayBeRefused);
       notePrepare(state, command);
       state.movesSlots ||= isPartOfMove(command);
       state.sharesSessions ||= state.movesSlots;
       const batch = this.twoPhase.committed(group, entry.term, command);
       if (batch === undefined) return;
-      for (const database of batch.flushes) changes.flushes.push({ place, database: state.databases[database] });
-      changes.batches.push({ place, rows: rowsOf(batch, place, state.databases), changes: batch });
+      for (const database of batch.flushes) changes.flushes.push({ lsn, database: state.databases[database] });
+      changes.batches.push({ lsn, rows: rowsOf(batch, lsn, state.databases), changes: batch });
       for (const pair of batch.swaps) swap(state.databases, ...pair);
     });
     state.commands.set(entry.index, commands);
@@ -169,16 +169,16 @@ export class SessionTable {
   }
 
   /** Checks one command that a replica ran. `before` is the position of the previous command of its process, if any. */
-  applied(group: GroupId, place: Place, command: string, by: string, before?: Place, isReferred = false): void {
+  applied(group: GroupId, lsn: Lsn, command: string, by: string, before?: Lsn, isReferred = false): void {
     const state = this.#groupOf(group);
-    const [index, position] = [Math.floor(place / PLACES), place % PLACES];
+    const [index, position] = [Math.floor(lsn / LSNS_PER_ENTRY), lsn % LSNS_PER_ENTRY];
     const logged = state.commands.get(index);
     if (logged === undefined) return;
     const ran = logged.find((one) => one.position === position);
     const last = logged.findLast((one) => one.position < position && mustRun(state, one));
     const follows =
-      before === undefined || (before < place && (last === undefined || before >= index * PLACES + last.position));
-    if (ran?.name !== command || !mayRun(state, ran, place) || !follows) {
+      before === undefined || (before < lsn && (last === undefined || before >= index * LSNS_PER_ENTRY + last.position));
+    if (ran?.name !== command || !mayRun(state, ran, lsn) || !follows) {
       throw broken(
         group,
         index,
@@ -187,9 +187,9 @@ export class SessionTable {
         logged.filter(({ isDue }) => isDue),
       );
     }
-    if (isReferred) state.referred.add(ran.chain);
+    if (isReferred) state.referred.add(ran.pipelineId);
     else if (ran.number !== undefined) {
-      state.places.set(ran.number, place);
+      state.places.set(ran.number, lsn);
       this.#checkOneShard(group, ran.number);
     }
   }
@@ -233,19 +233,19 @@ export class SessionTable {
   }
 }
 
-/** A command that is due may still be refused before it runs: in a broken chain, or if a batch has taken its number. */
+/** A command that is due may still be refused before it runs: in an escalated pipeline, or if a batch has taken its number. */
 function mustRun(
   { referred, sharesSessions, movesSlots }: Group,
-  { isDue, mayBeDropped, chain, number }: Logged,
+  { isDue, mayBeDropped, pipelineId, number }: Logged,
 ): boolean {
-  if (!isDue || movesSlots || mayBeDropped || (chain !== NO_CHAIN && referred.has(chain))) return false;
-  return !sharesSessions || (chain === NO_CHAIN && number === undefined);
+  if (!isDue || movesSlots || mayBeDropped || (pipelineId !== NO_PIPELINE && referred.has(pipelineId))) return false;
+  return !sharesSessions || (pipelineId === NO_PIPELINE && number === undefined);
 }
 
 /** A command that was referred to the coordinator has not taken its number, so a retry may run, but only one. */
-function mayRun({ referred, sharesSessions, places }: Group, { isDue, number }: Logged, place: Place): boolean {
+function mayRun({ referred, sharesSessions, places }: Group, { isDue, number }: Logged, lsn: Lsn): boolean {
   if (number === undefined) return isDue;
-  return (isDue || sharesSessions || referred.size > 0) && (places.get(number) ?? place) >= place;
+  return (isDue || sharesSessions || referred.size > 0) && (places.get(number) ?? lsn) >= lsn;
 }
 
 const mayBeDropped = ({ sessions }: Group, { session }: CommandOrigin): boolean =>
@@ -284,13 +284,13 @@ function broken(group: GroupId, index: number, by: string, ran: string, due: rea
 
 /** A FLUSHDB of a physical database, or a FLUSHALL if `database` is undefined. */
 export interface Flush {
-  readonly place: Place;
+  readonly lsn: Lsn;
   readonly database: number | undefined;
   readonly mayBeRefused?: boolean;
 }
 
 /** Returns the entry's client commands, and passes every command that its session lets run to `onDue`. */
-function commandsOf(group: Group, entry: Entry, onDue: (command: CommandView, place: Place) => void): Logged[] {
+function commandsOf(group: Group, entry: Entry, onDue: (command: CommandView, lsn: Lsn) => void): Logged[] {
   const decoder = new EntryDecoder();
   decoder.open(entry.data, `index ${entry.index}`);
   beginEntry(group, decoder.logTimeMs);
@@ -298,13 +298,13 @@ function commandsOf(group: Group, entry: Entry, onDue: (command: CommandView, pl
   for (let position = 0; decoder.next(); position += 1) {
     const { command } = decoder;
     assemble(group, command);
-    const { opcode, session, sequence, chain, isFromClient } = command;
+    const { opcode, session, sequence, pipelineId, isFromClient } = command;
     const isDue = session === NO_SESSION || admit(group, entry.index, command);
-    if (isDue) onDue(command, entry.index * PLACES + position);
+    if (isDue) onDue(command, entry.index * LSNS_PER_ENTRY + position);
     const name = commandByOpcode(opcode)?.name;
     const number = isFromClient ? `${session} ${sequence}` : undefined;
     if (name !== undefined)
-      commands.push({ position, name, isDue, mayBeDropped: mayBeDropped(group, command), chain, number });
+      commands.push({ position, name, isDue, mayBeDropped: mayBeDropped(group, command), pipelineId, number });
   }
   return commands;
 }
@@ -323,18 +323,18 @@ function admit(group: Group, index: number, command: CommandView): boolean {
 function runOperation(
   group: Group,
   { opcode, slot, args }: CommandView,
-  place: Place,
+  lsn: Lsn,
   changes: EntryChanges,
   mayBeRefused: boolean,
 ): void {
-  if (opcode === Opcode.sessionOpen && args.length === 0) openSession(group, place);
-  else if (opcode === Opcode.sessionOpen) group.clients.open(place, decodeSessionNumber(args[0] as Uint8Array));
+  if (opcode === Opcode.sessionOpen && args.length === 0) openSession(group, lsn);
+  else if (opcode === Opcode.sessionOpen) group.clients.open(lsn, decodeSessionNumber(args[0] as Uint8Array));
   else if (opcode === Opcode.sessionClose) {
     const [id, base] = args.map(decodeSessionNumber);
     group.clients.close(id as number, base as number);
   } else if (opcode === Opcode.flush) {
     const database = isInAnySlots(slot) ? group.databases[databaseOf(slot)] : undefined;
-    changes.flushes.push({ place, database, mayBeRefused });
+    changes.flushes.push({ lsn, database, mayBeRefused });
   } else if (opcode === Opcode.swap) {
     swap(group.databases, ...(args[0] as unknown as [number, number]));
     changes.hasUncertainSwap ||= mayBeRefused;

@@ -168,7 +168,7 @@ export class SimDisk {
 
   /**
    * Flips one bit of old data, and returns false if it finds none. The last completed write is exempt, because no WAL
-   * can tell corruption there from a torn write (docs/formats/log.md, seal frames).
+   * can tell corruption there from a torn write (docs/formats/log.md, sync markers).
    */
   flipOldBit(directory: string, random32: () => number): boolean {
     const last = this.#lastWrite;

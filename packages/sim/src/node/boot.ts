@@ -206,8 +206,8 @@ export class Boot {
         shardLimits: {
           sessions: sizes.sessions,
           clientSessions: sizes.clientSessions,
-          // A shard then forgets a chain whose writes are still in flight.
-          brokenChainsMax: sizes.command === undefined ? undefined : 1,
+          // A shard then forgets a pipeline whose writes are still in flight.
+          escalatedPipelinesMax: sizes.command === undefined ? undefined : 1,
           command: sizes.command,
           paging: sizes.paging,
           replies: sizes.replies,

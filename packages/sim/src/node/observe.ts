@@ -5,7 +5,7 @@ import {
   type CommandContext,
   type CommandSpec,
   NEEDS_COORDINATOR,
-  NOT_RESIDENT,
+  CACHE_MISS,
   type RowEdit,
   slotFor,
   type TransactionSlices,
@@ -17,7 +17,7 @@ import { type Coverage, Violation } from "../world/index.ts";
 import { replaceMethods } from "./observed-raft.ts";
 import type { SimProcess } from "./process.ts";
 import type { CommandOf } from "./sabotage.ts";
-import { type NodeWatcher, PLACES, REFERRED, type RowChange, storedRow } from "./watcher.ts";
+import { type NodeWatcher, LSNS_PER_ENTRY, REFERRED, type RowChange, storedRow } from "./watcher.ts";
 
 type Run = NonNullable<CommandSpec["run"]>;
 
@@ -63,7 +63,7 @@ interface Wanting {
 }
 
 /**
- * Whether a NOT_RESIDENT result means that the command exceeded its limits, since no rows or keys are missing. The
+ * Whether a CACHE_MISS result means that the command exceeded its limits, since no rows or keys are missing. The
  * state machine then replies with an error.
  */
 const isRefused = ({ missing, keysNeeded }: CommandContext & Wanting): boolean =>
@@ -100,11 +100,11 @@ function observeRun(name: string, run: Run, watcher: NodeWatcher, componentsOf: 
       return reply;
     }
     const { rows, changes } = seen;
-    if (reply !== NOT_RESIDENT || isRefused(context)) {
-      const isReferred = reply === NOT_RESIDENT && isReferredBy(context);
+    if (reply !== CACHE_MISS || isRefused(context)) {
+      const isReferred = reply === CACHE_MISS && isReferredBy(context);
       const effect = isReferred ? REFERRED : `${JSON.stringify(reply, asText)} ${context.nowMs} ${rows.join(" ")}`;
-      const place = context.level === LEVEL_1 ? context.version * PLACES : context.version;
-      watcher.onEffect(place, context.level, groupOf(context, componentsOf), name, effect, changes);
+      const lsn = context.level === LEVEL_1 ? context.version * LSNS_PER_ENTRY : context.version;
+      watcher.onEffect(lsn, context.level, groupOf(context, componentsOf), name, effect, changes);
     }
     return reply;
   };
@@ -113,9 +113,9 @@ function observeRun(name: string, run: Run, watcher: NodeWatcher, componentsOf: 
 /** Records page writes, because replicas must agree on every page too. */
 function watchPages(values: CollectionPages, rows: string[]): CollectionPages {
   return {
-    page: (...place) => values.page(...place),
-    peekPage: (...place) => values.peekPage(...place),
-    hasPage: (...place) => values.hasPage(...place),
+    page: (...lsn) => values.page(...lsn),
+    peekPage: (...lsn) => values.peekPage(...lsn),
+    hasPage: (...lsn) => values.hasPage(...lsn),
     failOnLostPage: (value) => values.failOnLostPage(value),
     putPage(slot, value, page, bytes) {
       rows.push(`page ${slot} ${value} ${page} ${bytes === null ? "deleted" : crc32(bytes)}`);

@@ -5,14 +5,14 @@ import { type Row, RowKind } from "sherd/core/storage/store";
 import type { Log } from "sherd/core/storage/wal";
 import type { RaftWatcher } from "./observed-raft.ts";
 
-/** Row versions and session ids are entry index × `PLACES` + position in the entry (docs/formats/entry.md). */
-export const PLACES = 8192;
+/** Row versions and session ids are entry index × `LSNS_PER_ENTRY` + position in the entry (docs/formats/entry.md). */
+export const LSNS_PER_ENTRY = 8192;
 
 /**
- * A command's log position: entry index × `PLACES` + position in the entry. At format level 1, a whole entry is one
+ * A command's log position: entry index × `LSNS_PER_ENTRY` + position in the entry. At format level 1, a whole entry is one
  * step and has the position of its first command.
  */
-export type Place = number;
+export type Lsn = number;
 
 /** What one command did to one key. */
 export interface RowChange {
@@ -33,9 +33,9 @@ export const REFERRED = "referred to the coordinator";
 
 /** The events of one node that the checkers observe. */
 export interface NodeWatcher extends RaftWatcher {
-  /** The command at `place` took effect. At format level 1, it is any command of the entry at `place`. */
+  /** The command at `lsn` took effect. At format level 1, it is any command of the entry at `lsn`. */
   onEffect(
-    place: Place,
+    lsn: Lsn,
     level: Level,
     group: GroupId,
     command: string,

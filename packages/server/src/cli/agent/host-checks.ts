@@ -20,7 +20,7 @@ function checkDistinct(machines: readonly AgentAddress[], reports: readonly Host
   for (const [at, { id }] of reports.entries()) {
     const first = reports.findIndex((report) => report.id === id);
     if (first === at) continue;
-    const [one, other] = [first, at].map((place) => formatAgentAddress(machines[place] as AgentAddress));
+    const [one, other] = [first, at].map((position) => formatAgentAddress(machines[position] as AgentAddress));
     throw new SherdError("SHERD_CONFIG_INVALID", `--machines: ${one} and ${other} are the same host.`);
   }
 }

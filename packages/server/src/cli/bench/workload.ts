@@ -93,9 +93,9 @@ export class OperationSource {
     // All of this worker's keys are deleted or not yet acknowledged. Put instead, because a miss would distort the
     // results.
     if (this.#known.length === 0) return this.nextPut();
-    const place = this.#random.below(this.#known.length);
-    this.key = this.#known[place] as Uint8Array;
-    if (wanted === "delete") this.#forget(place);
+    const position = this.#random.below(this.#known.length);
+    this.key = this.#known[position] as Uint8Array;
+    if (wanted === "delete") this.#forget(position);
     return wanted;
   }
 
@@ -122,8 +122,8 @@ export class OperationSource {
     return Buffer.concat([Buffer.from(prefix, "latin1"), random.text(length - prefix.length)], length);
   }
 
-  #forget(place: number): void {
+  #forget(position: number): void {
     const last = this.#known.pop() as Uint8Array;
-    if (place < this.#known.length) this.#known[place] = last;
+    if (position < this.#known.length) this.#known[position] = last;
   }
 }

@@ -3,7 +3,7 @@ import fc from "fast-check";
 import { expect, test } from "vitest";
 import { latin1Bytes } from "../../core/base/index.ts";
 import { encodeValue, type RdbTarget } from "../../core/rdb/index.ts";
-import { sealed } from "../../core/rdb/testing/payloads.ts";
+import { withTrailer } from "../../core/rdb/testing/payloads.ts";
 import { bytesOf, textOf } from "../data/replies.ts";
 import { CommandParser, InvalidCommand } from "../rdb/index.ts";
 import { releasedTime, TtlHolder } from "./held-ttls.ts";
@@ -81,7 +81,7 @@ test.each<[RdbTarget, number, RdbTarget]>([
       { type: "hash", count: 1, earliestExpiryMs: expiresAtMs, fields: [{ name, value: name, expiresAtMs }] },
       vendor,
     );
-  const words = [...["restore", "k", "0"].map(bytesOf), sealed(payloadOf(5_000, source).subarray(0, -10), version)];
+  const words = [...["restore", "k", "0"].map(bytesOf), withTrailer(payloadOf(5_000, source).subarray(0, -10), version)];
   const action = await new Translator({ only: undefined }, new TtlHolder(), 0, target).next({ words, end: 0 });
   expect(action.kind === "command" ? action.command[3] : action).toEqual(payloadOf(HELD, target));
 });

@@ -105,10 +105,10 @@ export class ReplayedShard {
     // The rows of a command stay pinned until it is done, or they could evict each other for ever.
     const pinned: Pins[] = [];
     for (;;) {
-      const { place } = applied;
+      const { lsn } = applied;
       const missing = this.machine.apply(entry, replies);
       keyspace.applied(applied.index);
-      if (applied.place > place) for (const pins of pinned.splice(0)) pins.release();
+      if (applied.lsn > lsn) for (const pins of pinned.splice(0)) pins.release();
       if (missing === undefined) return;
       await this.#readKeys();
       if (missing.length > 0) pinned.push(await this.#await<Pins>((done) => keyspace.fetch(missing, done)));

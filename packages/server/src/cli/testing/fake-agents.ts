@@ -66,8 +66,8 @@ export class FakeAgents {
       this.parts.get(host)?.delete(location);
       return {};
     },
-    start: (host, place) => this.#turn(host, place, this.started),
-    stop: (host, place) => this.#turn(host, place, { state: "stopped" }),
+    start: (host, nodeRef) => this.#turn(host, nodeRef, this.started),
+    stop: (host, nodeRef) => this.#turn(host, nodeRef, { state: "stopped" }),
   };
 
   readonly request: AgentClient = async (machine, call, request) => {

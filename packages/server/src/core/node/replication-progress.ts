@@ -3,7 +3,7 @@ import {
   type CommandSpec,
   defineInternalCommand,
   integer,
-  NOT_RESIDENT,
+  CACHE_MISS,
   type Reply,
 } from "../execution/commands/index.ts";
 import { Opcode } from "../execution/state-machine/index.ts";
@@ -45,7 +45,7 @@ export function createProgressCommand(deps: ProgressDependencies): CommandSpec {
     run(_context, slot, [named]) {
       const group = named === undefined ? deps.shardOf(slot) : groupId(u32At(named, 0));
       const replica = group === undefined ? undefined : deps.replicaOf(group);
-      if (group === undefined || replica === undefined) return NOT_RESIDENT;
+      if (group === undefined || replica === undefined) return CACHE_MISS;
       const all = deps.raft.progress(group);
       const own = all.find(({ peer }) => peer === replica.id)?.matched ?? 0;
       const others = all.filter(({ peer }) => peer !== replica.id).map(({ matched }) => matched);

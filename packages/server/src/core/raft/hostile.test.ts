@@ -174,9 +174,9 @@ test("real messages with corrupt bytes never trap", () => {
       const { cluster, messages } = busyCluster(seed);
       const damaged = mutations.map(({ which, at, value, cut }) => {
         const bytes = (messages[which % messages.length] as Uint8Array).slice();
-        const place = at % bytes.length;
-        bytes[place] = value;
-        return cut ? bytes.subarray(0, place) : bytes;
+        const position = at % bytes.length;
+        bytes[position] = value;
+        return cut ? bytes.subarray(0, position) : bytes;
       });
       survives(cluster, damaged);
     }),

@@ -55,7 +55,7 @@ function vendorOfPayload(bytes: Uint8Array): Vendor | undefined {
 }
 
 /** Appends the footer to the body in `out`, and returns the payload. */
-export function sealPayload(out: RdbOutput, version: number): Uint8Array {
+export function appendTrailer(out: RdbOutput, version: number): Uint8Array {
   out.u16(version);
   out.bytes(new Crc64().update(out.view()).digest());
   return out.view();
@@ -66,7 +66,7 @@ export function encodeValue(value: ValueSource, target: RdbTarget, onProgress?: 
   const out = new RdbOutput();
   out.u8(encodingOf(value, target));
   for (const _ of writeValue(out, value, target)) onProgress?.(out.length);
-  return sealPayload(out, versionOf(value, target));
+  return appendTrailer(out, versionOf(value, target));
 }
 
 /** The type of the value in a payload of DUMP. Throws InvalidRdb if it is not supported. */
@@ -97,7 +97,7 @@ export function encodeFunctions(codes: Iterable<Uint8Array>): Uint8Array {
     out.u8(Opcode.library);
     out.string(code);
   }
-  return sealPayload(out, Version.redis7);
+  return appendTrailer(out, Version.redis7);
 }
 
 /** Returns the source texts in a payload of FUNCTION DUMP. Throws InvalidRdb, also if they exceed `bytesMax`. */

@@ -1,6 +1,6 @@
 import { Prefix, Type, Version } from "./format.ts";
 import { RdbOutput } from "./output.ts";
-import { sealPayload } from "./payload.ts";
+import { appendTrailer } from "./payload.ts";
 
 /* Payloads of DUMP for collections in the plain encodings: a count, followed by the elements one by one. */
 
@@ -33,7 +33,7 @@ export class PlainPayloadWriter {
 
   /** The result is valid until the next `begin`. */
   end(): Uint8Array {
-    return sealPayload(this.#out, Version.redis5);
+    return appendTrailer(this.#out, Version.redis5);
   }
 }
 

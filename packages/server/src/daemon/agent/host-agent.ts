@@ -158,22 +158,22 @@ export class HostAgent {
     return {};
   }
 
-  start(place: NodeRef): Promise<NodeReport> {
-    return this.#transition(place, "running", (node) => node.start());
+  start(nodeRef: NodeRef): Promise<NodeReport> {
+    return this.#transition(nodeRef, "running", (node) => node.start());
   }
 
-  stop(place: NodeRef): Promise<NodeReport> {
-    return this.#transition(place, "stopped", (node) => node.stop());
+  stop(nodeRef: NodeRef): Promise<NodeReport> {
+    return this.#transition(nodeRef, "stopped", (node) => node.stop());
   }
 
-  kill(place: NodeRef): Promise<NodeReport> {
-    return this.#transition(place, "stopped", (node) => node.kill());
+  kill(nodeRef: NodeRef): Promise<NodeReport> {
+    return this.#transition(nodeRef, "stopped", (node) => node.kill());
   }
 
-  async logs(place: NodeRef): Promise<{ text: string }> {
-    const { location } = this.#node(place);
-    const log = join(dataPaths(join(location.data, place.name)).logs, "node.log");
-    const output = location.outputOf(place.name);
+  async logs(nodeRef: NodeRef): Promise<{ text: string }> {
+    const { location } = this.#node(nodeRef);
+    const log = join(dataPaths(join(location.data, nodeRef.name)).logs, "node.log");
+    const output = location.outputOf(nodeRef.name);
     return { text: readTail(log, LOG_BYTES_SHOWN_MAX) + readTail(output, LOG_BYTES_SHOWN_MAX) };
   }
 
@@ -242,9 +242,9 @@ export class HostAgent {
     nodes.set(name, hosted);
   }
 
-  async #transition(place: NodeRef, wish: DesiredState, act: (node: HostedNode) => Promise<void>): Promise<NodeReport> {
-    const { location, node } = this.#node(place);
-    await this.#onDisk(() => location.setDesiredState(place.name, wish));
+  async #transition(nodeRef: NodeRef, wish: DesiredState, act: (node: HostedNode) => Promise<void>): Promise<NodeReport> {
+    const { location, node } = this.#node(nodeRef);
+    await this.#onDisk(() => location.setDesiredState(nodeRef.name, wish));
     await act(node);
     return node.report();
   }

@@ -125,7 +125,7 @@ export interface AgentCalls {
 }
 export type AgentCall = keyof AgentCalls;
 
-const place = z.strictObject({ location: nameSchema, name: nameSchema });
+const nodeRef = z.strictObject({ location: nameSchema, name: nameSchema });
 
 /** The schemas that validate requests. */
 export const requestSchemas: { readonly [Call in AgentCall]: z.ZodType<AgentCalls[Call]["request"]> } = {
@@ -142,9 +142,9 @@ export const requestSchemas: { readonly [Call in AgentCall]: z.ZodType<AgentCall
   }),
   readdress: z.strictObject({ location: nameSchema, nodes: z.array(nodeSchema).min(1).max(NODES_MAX) }),
   remove: z.strictObject({ location: nameSchema, name: nameSchema.optional(), data: z.boolean() }),
-  start: place,
-  stop: place,
-  kill: place,
-  logs: place,
+  start: nodeRef,
+  stop: nodeRef,
+  kill: nodeRef,
+  logs: nodeRef,
   shutdown: z.strictObject({ nodes: z.boolean() }),
 };

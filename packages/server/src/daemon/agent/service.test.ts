@@ -81,8 +81,8 @@ test("browser, oversized, truncated and unknown requests are rejected", async ()
 
 test("errors keep their code over HTTP, and changes are logged with the client's address", async () => {
   const { address, said } = await service();
-  const place: AgentCalls["stop"]["request"] = { location: "demo", name: "n1" };
-  await expect(requestAgent(address, "stop", place)).rejects.toMatchObject({ code: "SHERD_MACHINE_NO_NODE" });
+  const nodeRef: AgentCalls["stop"]["request"] = { location: "demo", name: "n1" };
+  await expect(requestAgent(address, "stop", nodeRef)).rejects.toMatchObject({ code: "SHERD_MACHINE_NO_NODE" });
   expect(said).toEqual(["127.0.0.1 requests: stop demo/n1"]);
 });
 

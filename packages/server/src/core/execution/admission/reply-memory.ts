@@ -48,7 +48,7 @@ export const REPLY_MEMORY_WAIT_MS_MAX: number = REPLY_STALL_MS_MAX + 30_000;
 /** The interval at which waiting reads are woken although the memory is still full, so that they can give up. */
 const WAKE_MS = 500;
 /** A client whose read has been postponed keeps its place in the queue for this long. */
-const PLACE_KEPT_MS = 5_000;
+const QUEUE_POSITION_KEPT_MS = 5_000;
 
 /**
  * Accounts for the large replies that a node holds. A reply is built whole, so that it shows one log position, and its
@@ -67,7 +67,7 @@ export class ReplyMemory {
   readonly #bytes = { client: 0, peer: 0 };
   #collectedBytes = 0;
   #waiting: { readonly sinceMs: number; readonly wake: () => void }[] = [];
-  readonly #keptPlaces: Map<unknown, { readonly sinceMs: number; readonly untilMs: number }> = new Map();
+  readonly #queuePositions: Map<unknown, { readonly sinceMs: number; readonly untilMs: number }> = new Map();
   #nowMs = 0;
   #fullSinceMs = 0;
   #wokenMs = 0;
@@ -134,24 +134,24 @@ export class ReplyMemory {
   }
 
   /**
-   * A read that has waited since `sinceMs` is postponed, and its client will send it again. Without its place it would
+   * A read that has waited since `sinceMs` is postponed, and its client will send it again. Without its position it would
    * start at the end of the queue each time, and starve.
    */
-  keepPlace(client: unknown, sinceMs: number): void {
-    const earliestMs = Math.min(sinceMs, this.#keptPlaces.get(client)?.sinceMs ?? sinceMs);
-    this.#keptPlaces.set(client, { sinceMs: earliestMs, untilMs: this.#nowMs + PLACE_KEPT_MS });
+  keepQueuePosition(client: unknown, sinceMs: number): void {
+    const earliestMs = Math.min(sinceMs, this.#queuePositions.get(client)?.sinceMs ?? sinceMs);
+    this.#queuePositions.set(client, { sinceMs: earliestMs, untilMs: this.#nowMs + QUEUE_POSITION_KEPT_MS });
   }
 
-  /** Returns the time that `keepPlace` has recorded, once. */
-  takePlace(client: unknown): number | undefined {
-    const place = this.#keptPlaces.get(client);
-    this.#keptPlaces.delete(client);
-    return place?.sinceMs;
+  /** Returns the time that `keepQueuePosition` has recorded, once. */
+  takeQueuePosition(client: unknown): number | undefined {
+    const position = this.#queuePositions.get(client);
+    this.#queuePositions.delete(client);
+    return position?.sinceMs;
   }
 
   tick(nowMs: number): void {
     this.#nowMs = nowMs;
-    for (const [client, { untilMs }] of this.#keptPlaces) if (nowMs >= untilMs) this.#keptPlaces.delete(client);
+    for (const [client, { untilMs }] of this.#queuePositions) if (nowMs >= untilMs) this.#queuePositions.delete(client);
     if (nowMs - this.#wokenMs >= WAKE_MS) this.#wake();
   }
 

@@ -22,7 +22,7 @@ import { isWord, word } from "./keywords.ts";
 import { integer } from "./replies.ts";
 import { changesPages, openToChange, saveChanges } from "./string-pages.ts";
 import { checksWithLimit, growsTooLong, isString, putChanged, toChange, WRONG_TYPE } from "./string-row.ts";
-import { type CommandContext, type CommandSpec, NIL, NOT_RESIDENT, ONE_KEY, type Reply } from "./types.ts";
+import { type CommandContext, type CommandSpec, NIL, CACHE_MISS, ONE_KEY, type Reply } from "./types.ts";
 
 const INVALID_TYPE = err(
   "Invalid bitfield type. Use something like i16 u8. Note that u64 is not supported but i64 is.",
@@ -163,10 +163,10 @@ function executeInPages(
   return items.length === operations.length ? items : undefined;
 }
 
-function run(context: CommandContext, slot: Slot, args: readonly Uint8Array[]): Reply | typeof NOT_RESIDENT {
+function run(context: CommandContext, slot: Slot, args: readonly Uint8Array[]): Reply | typeof CACHE_MISS {
   const key = args[0] as Uint8Array;
   const row = context.get(slot, key, true);
-  if (row === undefined) return NOT_RESIDENT;
+  if (row === undefined) return CACHE_MISS;
   if (!isString(row)) return WRONG_TYPE;
   const operations = operationsOf(args);
   if (!Array.isArray(operations)) return operations as Reply;
@@ -177,7 +177,7 @@ function run(context: CommandContext, slot: Slot, args: readonly Uint8Array[]): 
     const string = openToChange(context, slot, key, row);
     if (written > string.length) onChange?.();
     const items = executeInPages(string, operations, onChange);
-    if (items === undefined || (written > 0 && !saveChanges(context, slot, key, row, string))) return NOT_RESIDENT;
+    if (items === undefined || (written > 0 && !saveChanges(context, slot, key, row, string))) return CACHE_MISS;
     return { type: "array", items };
   }
   const before = row === null ? EMPTY_BYTES : row.payload;

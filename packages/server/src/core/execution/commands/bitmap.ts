@@ -18,9 +18,9 @@ import { word } from "./keywords.ts";
 import { integer } from "./replies.ts";
 import { changesPages, extentsOf, openPaged, openToChange, saveChanges, stringLength } from "./string-pages.ts";
 import { checksWithLimit, isString, putChanged, putString, toChange, WRONG_TYPE } from "./string-row.ts";
-import { type CommandContext, type CommandSpec, NOT_RESIDENT, ONE, ONE_KEY, type Reply, ZERO } from "./types.ts";
+import { type CommandContext, type CommandSpec, CACHE_MISS, ONE, ONE_KEY, type Reply, ZERO } from "./types.ts";
 
-type Answer = Reply | typeof NOT_RESIDENT;
+type Answer = Reply | typeof CACHE_MISS;
 
 export const BIT_OFFSET_OUT_OF_RANGE: Reply = err("bit offset is not an integer or out of range");
 const NOT_A_BIT = err("bit is not an integer or out of range");
@@ -53,7 +53,7 @@ export function parseBit(text: Uint8Array): 0 | 1 | undefined {
 function setBit(context: CommandContext, slot: Slot, args: readonly Uint8Array[]): Answer {
   const key = args[0] as Uint8Array;
   const row = context.get(slot, key, true);
-  if (row === undefined) return NOT_RESIDENT;
+  if (row === undefined) return CACHE_MISS;
   if (!isString(row)) return WRONG_TYPE;
   const offset = parseBitOffset(args[1] as Uint8Array);
   if (offset === undefined) return BIT_OFFSET_OUT_OF_RANGE;
@@ -85,11 +85,11 @@ function setBitInPage(
   const at = offset >>> 3;
   const string = openToChange(context, slot, key, row);
   const byte = string.read(at, at + 1);
-  if (byte === undefined) return NOT_RESIDENT;
+  if (byte === undefined) return CACHE_MISS;
   const wasSet = bitAt(byte, offset & 7) === 1;
   if (isSet !== wasSet || at >= string.length) {
     byte[0] = withBit(byte[0] as number, offset, isSet);
-    if (!string.write(at, byte) || !saveChanges(context, slot, key, row, string)) return NOT_RESIDENT;
+    if (!string.write(at, byte) || !saveChanges(context, slot, key, row, string)) return CACHE_MISS;
   }
   return wasSet ? ONE : ZERO;
 }
@@ -97,14 +97,14 @@ function setBitInPage(
 function getBit(context: CommandContext, slot: Slot, args: readonly Uint8Array[]): Answer {
   const key = args[0] as Uint8Array;
   const row = context.get(slot, key);
-  if (row === undefined) return NOT_RESIDENT;
+  if (row === undefined) return CACHE_MISS;
   if (!isString(row)) return WRONG_TYPE;
   const offset = parseBitOffset(args[1] as Uint8Array);
   if (offset === undefined) return BIT_OFFSET_OUT_OF_RANGE;
   if (row === null) return ZERO;
   if (row.kind === RowKind.string) return bitAt(row.payload, offset) === 1 ? ONE : ZERO;
   const byte = openPaged(context, slot, key, row).read(offset >>> 3, (offset >>> 3) + 1);
-  if (byte === undefined) return NOT_RESIDENT;
+  if (byte === undefined) return CACHE_MISS;
   return bitAt(byte, offset & 7) === 1 ? ONE : ZERO;
 }
 
@@ -266,24 +266,24 @@ function combine(context: CommandContext, slot: Slot, args: readonly Uint8Array[
   const combination = combinationOf(args[0] as Uint8Array, context.level);
   if (combination === undefined) return SYNTAX_ERROR;
   const key = args[1] as Uint8Array;
-  let resident = context.head(slot, key) !== undefined;
+  let isCached = context.head(slot, key) !== undefined;
   const rows: (Row | null)[] = [];
   let sum = 0;
   let longest = 0;
   for (let i = 2; i < args.length; i += 1) {
     const row = context.get(slot, args[i] as Uint8Array);
-    if (row === undefined) resident = false;
+    if (row === undefined) isCached = false;
     // After a missing row, only collect further misses: that row might have decided which error is returned.
-    if (row === undefined || !resident) continue;
+    if (row === undefined || !isCached) continue;
     if (!isString(row)) return WRONG_TYPE;
     rows.push(row);
     sum += stringLength(row);
     if (sum > BITOP_BYTES_MAX && context.level < LEVEL_3) return SOURCES_TOO_LONG;
     longest = Math.max(longest, stringLength(row));
   }
-  if (!resident || !context.charge(sum * combination.costPerByte)) return NOT_RESIDENT;
+  if (!isCached || !context.charge(sum * combination.costPerByte)) return CACHE_MISS;
   const sources = rows.map((row, at) => extentsOf(context, slot, args[at + 2] as Uint8Array, row));
-  if (!sources.every((source) => source !== undefined)) return NOT_RESIDENT;
+  if (!sources.every((source) => source !== undefined)) return CACHE_MISS;
   if (longest === 0) {
     context.delete(slot, key);
     return ZERO;

@@ -13,7 +13,7 @@ import type { Row } from "../../storage/store/index.ts";
 import { testScripts } from "../scripting/testing/scripts.ts";
 import { allCommands, commandByName, findCommand, findSubcommand, isWrite, validateCommand } from "./index.ts";
 import { MapPages } from "./testing/map-pages.ts";
-import { type CommandContext, type CommandSpec, NIL, NOT_RESIDENT, OK, ONE, ZERO } from "./types.ts";
+import { type CommandContext, type CommandSpec, NIL, CACHE_MISS, OK, ONE, ZERO } from "./types.ts";
 
 const bytes = latin1Bytes;
 const spec = (name: string): CommandSpec => {
@@ -138,7 +138,7 @@ test("a command that misses a row has no effect", () => {
     const rows = new Rows();
     rows.run("set", "a", "1");
     rows.absent.add("gone");
-    expect(rows.run(name as string, ...args), name).toBe(NOT_RESIDENT);
+    expect(rows.run(name as string, ...args), name).toBe(CACHE_MISS);
     expect([...rows.rows.keys()]).toEqual(["a"]);
   }
 });

@@ -8,9 +8,9 @@ import { exact, INT64_MIN, isInt64, parseInt64, parseShortInteger, parseWhole } 
 import { bulk } from "./replies.ts";
 import { readRange, stringLength } from "./string-pages.ts";
 import { isString, putString, WRONG_TYPE } from "./string-row.ts";
-import { type CommandContext, type CommandSpec, NOT_RESIDENT, ONE_KEY, type Reply } from "./types.ts";
+import { type CommandContext, type CommandSpec, CACHE_MISS, ONE_KEY, type Reply } from "./types.ts";
 
-type Answer = Reply | typeof NOT_RESIDENT;
+type Answer = Reply | typeof CACHE_MISS;
 
 const WOULD_OVERFLOW = err("increment or decrement would overflow");
 const DECREMENT_WOULD_OVERFLOW = err("decrement would overflow");
@@ -34,10 +34,10 @@ function numberText(
 function add(context: CommandContext, slot: Slot, keyBytes: Uint8Array, by: number | bigint): Answer {
   const key = keyBytes;
   const row = context.get(slot, key);
-  if (row === undefined) return NOT_RESIDENT;
+  if (row === undefined) return CACHE_MISS;
   if (!isString(row)) return WRONG_TYPE;
   const text = numberText(context, slot, key, row);
-  if (text === undefined) return NOT_RESIDENT;
+  if (text === undefined) return CACHE_MISS;
   const expiresAtMs = row === null ? 0 : row.expiresAtMs;
   const before = text === null ? 0 : parseShortInteger(text);
   if (typeof by === "number" && !Number.isNaN(before)) {
@@ -57,10 +57,10 @@ function add(context: CommandContext, slot: Slot, keyBytes: Uint8Array, by: numb
 function addFloat(context: CommandContext, slot: Slot, args: readonly Uint8Array[]): Answer {
   const key = args[0] as Uint8Array;
   const row = context.get(slot, key);
-  if (row === undefined) return NOT_RESIDENT;
+  if (row === undefined) return CACHE_MISS;
   if (!isString(row)) return WRONG_TYPE;
   const text = numberText(context, slot, key, row);
-  if (text === undefined) return NOT_RESIDENT;
+  if (text === undefined) return CACHE_MISS;
   const range = rangeAt(context.level);
   const before = text === null ? ZERO : parseDecimal(text, range);
   const by = parseDecimal(args[1] as Uint8Array, range);

@@ -8,7 +8,7 @@ import {
   type CommandSpec,
   type Handler,
   NO_KEYS,
-  type NOT_RESIDENT,
+  type CACHE_MISS,
   OK,
   type Reply,
   type ScriptCall,
@@ -44,7 +44,7 @@ function run(
   slot: Slot,
   args: readonly Uint8Array[],
   rules: string | undefined,
-): Reply | typeof NOT_RESIDENT {
+): Reply | typeof CACHE_MISS {
   const end = keysEnd(args);
   const script = args[0] as Uint8Array;
   return context.scripts.run(context, slot, {

@@ -13,7 +13,7 @@ import {
   type CommandContext,
   type CommandSpec,
   type Handler,
-  NOT_RESIDENT,
+  CACHE_MISS,
   ONE,
   ONE_KEY,
   type Reply,
@@ -64,10 +64,10 @@ function expire(
   context: CommandContext,
   slot: Slot,
   args: readonly Uint8Array[],
-): Reply | typeof NOT_RESIDENT {
+): Reply | typeof CACHE_MISS {
   const key = args[0] as Uint8Array;
   const row = context.get(slot, key);
-  if (row === undefined) return NOT_RESIDENT;
+  if (row === undefined) return CACHE_MISS;
   const conditions = conditionsOf(args);
   if ("type" in conditions) return conditions;
   const value = parseInt64(args[1] as Uint8Array);
@@ -97,7 +97,7 @@ function setExpiry(name: string, form: ExpireForm): Pick<ShardCommand, "check" |
 function getExpiry(form: ExpireForm): Handler {
   return (context, slot, args) => {
     const row = context.head(slot, args[0] as Uint8Array);
-    if (row === undefined) return NOT_RESIDENT;
+    if (row === undefined) return CACHE_MISS;
     if (row === null) return NO_KEY;
     if (row.expiresAtMs === 0) return NO_EXPIRY;
     const timeMs = form.relative ? row.expiresAtMs - context.nowMs : row.expiresAtMs;
@@ -255,7 +255,7 @@ export const expiryCommands: readonly CommandSpec[] = defineCommands("generic", 
     run(context, slot, args) {
       const key = args[0] as Uint8Array;
       const row = context.get(slot, key);
-      if (row === undefined) return NOT_RESIDENT;
+      if (row === undefined) return CACHE_MISS;
       if (row === null || row.expiresAtMs === 0) return ZERO;
       context.put(slot, key, pagedIfLarge(context, slot, key, newRow(row.kind, 0, context.version, row.payload)));
       return ONE;

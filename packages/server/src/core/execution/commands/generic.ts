@@ -18,7 +18,7 @@ import {
   ALL_KEYS,
   type CommandContext,
   type CommandSpec,
-  NOT_RESIDENT,
+  CACHE_MISS,
   OK,
   ONE,
   ONE_KEY,
@@ -42,16 +42,16 @@ const TYPE_NAMES: Readonly<Record<RowKind, string>> = {
 };
 
 /** Looks up all keys. A command must not change anything before they are all in memory, because it may be run again. */
-function allResident(context: CommandContext, slot: Slot, args: readonly Uint8Array[]): boolean {
-  let resident = true;
+function allCached(context: CommandContext, slot: Slot, args: readonly Uint8Array[]): boolean {
+  let isCached = true;
   for (let i = 0; i < args.length; i += 1) {
-    if (context.exists(slot, args[i] as Uint8Array) === undefined) resident = false;
+    if (context.exists(slot, args[i] as Uint8Array) === undefined) isCached = false;
   }
-  return resident;
+  return isCached;
 }
 
-function remove(context: CommandContext, slot: Slot, args: readonly Uint8Array[]): Reply | typeof NOT_RESIDENT {
-  if (!allResident(context, slot, args)) return NOT_RESIDENT;
+function remove(context: CommandContext, slot: Slot, args: readonly Uint8Array[]): Reply | typeof CACHE_MISS {
+  if (!allCached(context, slot, args)) return CACHE_MISS;
   let deleted = 0;
   for (let i = 0; i < args.length; i += 1) {
     if (context.delete(slot, args[i] as Uint8Array)) deleted += 1;
@@ -59,15 +59,15 @@ function remove(context: CommandContext, slot: Slot, args: readonly Uint8Array[]
   return integer(deleted);
 }
 
-function countExisting(context: CommandContext, slot: Slot, args: readonly Uint8Array[]): Reply | typeof NOT_RESIDENT {
+function countExisting(context: CommandContext, slot: Slot, args: readonly Uint8Array[]): Reply | typeof CACHE_MISS {
   let found = 0;
-  let resident = true;
+  let isCached = true;
   for (let i = 0; i < args.length; i += 1) {
     const exists = context.exists(slot, args[i] as Uint8Array);
-    if (exists === undefined) resident = false;
+    if (exists === undefined) isCached = false;
     else if (exists) found += 1;
   }
-  return resident ? integer(found) : NOT_RESIDENT;
+  return isCached ? integer(found) : CACHE_MISS;
 }
 
 /**
@@ -78,12 +78,12 @@ function rename(
   slot: Slot,
   args: readonly Uint8Array[],
   onlyNew: boolean,
-): Reply | typeof NOT_RESIDENT {
+): Reply | typeof CACHE_MISS {
   const from = args[0] as Uint8Array;
   const to = args[1] as Uint8Array;
   const row = context.get(slot, from);
   const target = context.head(slot, to);
-  if (row === undefined || target === undefined) return NOT_RESIDENT;
+  if (row === undefined || target === undefined) return CACHE_MISS;
   if (row === null) return NO_SUCH_KEY;
   if (onlyNew && target !== null) return ZERO;
   if (!bytesEqual(from, to)) {
@@ -96,7 +96,7 @@ function rename(
     }
     // A collection's pages are stored under the slot of its key, so they must be copied if the slot changes.
     const moved = before === after ? moveValue(context, before, from, row) : copyValue(context, before, row, after);
-    if (moved === undefined) return NOT_RESIDENT;
+    if (moved === undefined) return CACHE_MISS;
     context.change([
       {
         slot,
@@ -222,7 +222,7 @@ export const genericCommands: readonly CommandSpec[] = defineCommands("generic",
     cost: READS_NO_VALUE,
     run(context, slot, args) {
       const row = context.head(slot, args[0] as Uint8Array);
-      if (row === undefined) return NOT_RESIDENT;
+      if (row === undefined) return CACHE_MISS;
       return row === null ? NONE : { type: "simple", text: TYPE_NAMES[row.kind] };
     },
   },
@@ -291,7 +291,7 @@ export const genericCommands: readonly CommandSpec[] = defineCommands("generic",
       if ("type" in options) return options;
       const at = options.database === undefined ? slot : context.slotIn(options.database, slot);
       const target = context.head(at, to);
-      if (row === undefined || target === undefined) return NOT_RESIDENT;
+      if (row === undefined || target === undefined) return CACHE_MISS;
       if (databaseOf(at) === databaseOf(slot) && bytesEqual(from, to)) return SAME_OBJECTS;
       if (row === null || (target !== null && !options.replaces)) return ZERO;
       if (needsRehash(context, row, slotFor(slot, from), slotFor(at, to))) {
@@ -299,7 +299,7 @@ export const genericCommands: readonly CommandSpec[] = defineCommands("generic",
         return copied === OK ? ONE : copied;
       }
       const copy = copyValue(context, slotFor(slot, from), row, slotFor(at, to));
-      if (copy === undefined) return NOT_RESIDENT;
+      if (copy === undefined) return CACHE_MISS;
       context.put(
         at,
         to,

@@ -119,7 +119,7 @@ export {
   channelsOf,
   checkArguments,
   crossKeyError,
-  type KeyPlace,
+  type KeyLocation,
   keysOf,
   lastKey,
   type ShardOf,

@@ -99,12 +99,12 @@ export class Libraries {
   }
 }
 
-/** Where a command finds the libraries. If a method returns undefined, the handler must return `NOT_RESIDENT`. */
+/** Where a command finds the libraries. If a method returns undefined, the handler must return `CACHE_MISS`. */
 export interface LibraryStore {
   /** `slot` is the one by which the command was routed. */
   read(slot: Slot): Libraries | undefined;
   /** Reads the libraries in order to replace them. Only the coordinator can do that. */
   readToReplace(): Libraries | undefined;
-  /** Locks all shards, unless they have these libraries. After false, the handler must return `NOT_RESIDENT`. */
+  /** Locks all shards, unless they have these libraries. After false, the handler must return `CACHE_MISS`. */
   replace(libraries: Libraries): boolean;
 }

@@ -4,13 +4,13 @@ import { NO_EVENTS } from "./events/rules.ts";
 import type { EventRule } from "./events/types.ts";
 import { array, integer } from "./replies.ts";
 import { slotFor } from "./slots.ts";
-import { ALL_KEYS, type CommandSpec, type Handler, NOT_RESIDENT, type Reply } from "./types.ts";
+import { ALL_KEYS, type CommandSpec, type Handler, CACHE_MISS, type Reply } from "./types.ts";
 
 /** What a shard has seen of some keys at one moment. */
 export interface Observation {
-  /** The place of the first command that the shard had not applied. */
-  readonly place: number;
-  /** No command after this place has written or deleted any of the keys. Expiry is not a command. */
+  /** The LSN of the first command that the shard had not applied. */
+  readonly lsn: number;
+  /** No command after this LSN has written or deleted any of the keys. Expiry is not a command. */
   readonly lastChange: number;
   /** The number of keys that exist, which is the reply of EXISTS. */
   readonly existing: number;
@@ -45,9 +45,9 @@ const observe =
     }
     if (!isCounted) history.forgetLookups();
     const values = then?.(context, slot, keys);
-    if (!isComplete || values === NOT_RESIDENT) return NOT_RESIDENT;
+    if (!isComplete || values === CACHE_MISS) return CACHE_MISS;
     if (values?.type === "error") return values;
-    const numbers = [history.place, lastChange, existing].map((number) => integer(number));
+    const numbers = [history.lsn, lastChange, existing].map((number) => integer(number));
     return array(values === undefined ? numbers : [...numbers, values]);
   };
 
@@ -67,9 +67,9 @@ export function observingCommands(mget: CommandSpec): ObservingCommands {
 
 /** Returns undefined if the reply is an error. */
 export function decodeObservation(reply: Reply): Observation | undefined {
-  const [place, lastChange, existing, values] = reply.type === "array" ? reply.items : [];
-  if (place?.type !== "integer" || lastChange?.type !== "integer" || existing?.type !== "integer") return undefined;
-  return { place: Number(place.value), lastChange: Number(lastChange.value), existing: Number(existing.value), values };
+  const [lsn, lastChange, existing, values] = reply.type === "array" ? reply.items : [];
+  if (lsn?.type !== "integer" || lastChange?.type !== "integer" || existing?.type !== "integer") return undefined;
+  return { lsn: Number(lsn.value), lastChange: Number(lastChange.value), existing: Number(existing.value), values };
 }
 
 /**
@@ -77,4 +77,4 @@ export function decodeObservation(reply: Reply): Observation | undefined {
  * A key that expires in between lowers the count, and only a write could raise it again.
  */
 export const areUnchanged = (first: Observation, later: Observation): boolean =>
-  later.lastChange < first.place && later.existing === first.existing;
+  later.lastChange < first.lsn && later.existing === first.existing;

@@ -14,14 +14,14 @@ import {
   type Handler,
   NIL,
   NO_KEYS,
-  NOT_RESIDENT,
+  CACHE_MISS,
   ONE,
   ONE_KEY,
   type Reply,
   ZERO,
 } from "./types.ts";
 
-type HandlerResult = Reply | typeof NOT_RESIDENT;
+type HandlerResult = Reply | typeof CACHE_MISS;
 
 const DIGEST_DIGITS = 16;
 /** The work of hashing a string, in addition to that of each of its bytes. */
@@ -32,7 +32,7 @@ const NOT_A_DIGEST = err(`must be exactly ${DIGEST_DIGITS} hexadecimal character
 const NOT_A_STRING = err("Key should be of string type if conditions are specified");
 const UNKNOWN_CONDITION = err("Invalid condition. Use IFEQ, IFNE, IFDEQ, or IFDNE");
 
-/** Returns the XXH3 hash of a string in hex, or undefined if the handler must return NOT_RESIDENT. */
+/** Returns the XXH3 hash of a string in hex, or undefined if the handler must return CACHE_MISS. */
 function digestOf(context: CommandContext, slot: Slot, key: Uint8Array, row: Row): string | undefined {
   const bytes = readString(context, slot, key, row);
   if (bytes === undefined || !context.charge(DIGEST_WORK_BYTES + HASHED_BYTE_WORK_BYTES * bytes.length))
@@ -52,12 +52,12 @@ export function meetsCondition(
   if (isOnDigest) {
     if (operand.length !== DIGEST_DIGITS) return NOT_A_DIGEST;
     const digest = digestOf(context, slot, key, row);
-    return digest === undefined ? NOT_RESIDENT : (digest === latin1(operand).toLowerCase()) === wantsEqual;
+    return digest === undefined ? CACHE_MISS : (digest === latin1(operand).toLowerCase()) === wantsEqual;
   }
   if (stringLength(row) !== operand.length) return !wantsEqual;
   const bytes = readString(context, slot, key, row);
   return bytes === undefined || !context.charge(bytes.length)
-    ? NOT_RESIDENT
+    ? CACHE_MISS
     : bytesEqual(bytes, operand) === wantsEqual;
 }
 
@@ -70,7 +70,7 @@ function deleteIf(
   wrongType: Reply,
 ): HandlerResult {
   const row = context.get(slot, key);
-  if (row === undefined) return NOT_RESIDENT;
+  if (row === undefined) return CACHE_MISS;
   if (row === null) return ZERO;
   if (!isString(row)) return wrongType;
   const isMet = condition === undefined ? UNKNOWN_CONDITION : meetsCondition(context, slot, key, row, condition);
@@ -82,7 +82,7 @@ function deleteIf(
 const deleteExtended: Handler = (context, slot, args) => {
   const [key, name, operand] = args as [Uint8Array, Uint8Array?, Uint8Array?];
   if (name !== undefined) return deleteIf(context, slot, key, conditionOf(name, operand as Uint8Array), NOT_A_STRING);
-  if (context.exists(slot, key) === undefined) return NOT_RESIDENT;
+  if (context.exists(slot, key) === undefined) return CACHE_MISS;
   return context.delete(slot, key) ? ONE : ZERO;
 };
 
@@ -144,11 +144,11 @@ export const stringConditionCommands: readonly CommandSpec[] = defineCommands("s
     run(context, slot, args) {
       const key = args[0] as Uint8Array;
       const row = context.get(slot, key);
-      if (row === undefined) return NOT_RESIDENT;
+      if (row === undefined) return CACHE_MISS;
       if (row === null) return NIL;
       if (!isString(row)) return WRONG_TYPE;
       const digest = digestOf(context, slot, key, row);
-      return digest === undefined ? NOT_RESIDENT : bulkText(digest);
+      return digest === undefined ? CACHE_MISS : bulkText(digest);
     },
   },
 ]);

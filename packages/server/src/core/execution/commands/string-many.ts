@@ -17,32 +17,32 @@ import {
   type CommandSpec,
   NIL,
   NO_KEYS,
-  NOT_RESIDENT,
+  CACHE_MISS,
   OK,
   ONE,
   type Reply,
   ZERO,
 } from "./types.ts";
 
-function getAll(context: CommandContext, slot: Slot, keys: readonly Uint8Array[]): Reply | typeof NOT_RESIDENT {
+function getAll(context: CommandContext, slot: Slot, keys: readonly Uint8Array[]): Reply | typeof CACHE_MISS {
   const items: Reply[] = [];
   let hasPages = true;
   let bytes = 0;
-  let resident = true;
+  let isCached = true;
   for (let i = 0; i < keys.length; i += 1) {
     const key = keys[i] as Uint8Array;
     const row = context.get(slot, key);
     if (row === undefined) {
-      resident = false;
+      isCached = false;
       continue;
     }
     bytes += row === null || isString(row) ? stringLength(row) : row.payload.length;
-    if (bytes > context.replyBytesMax) return hasPages ? valuesTooLong(context.replyBytesMax) : NOT_RESIDENT;
+    if (bytes > context.replyBytesMax) return hasPages ? valuesTooLong(context.replyBytesMax) : CACHE_MISS;
     const item = isString(row) ? bulkOf(context, slot, key, row) : NIL;
-    if (item === NOT_RESIDENT) hasPages = false;
+    if (item === CACHE_MISS) hasPages = false;
     else items.push(item);
   }
-  return resident && hasPages ? { type: "array", items } : NOT_RESIDENT;
+  return isCached && hasPages ? { type: "array", items } : CACHE_MISS;
 }
 
 /**
@@ -50,13 +50,13 @@ function getAll(context: CommandContext, slot: Slot, keys: readonly Uint8Array[]
  */
 function existing(context: CommandContext, slot: Slot, args: readonly Uint8Array[]): number | undefined {
   let found = 0;
-  let resident = true;
+  let isCached = true;
   for (let i = 0; i < args.length; i += 2) {
     const exists = context.exists(slot, args[i] as Uint8Array);
-    if (exists === undefined) resident = false;
+    if (exists === undefined) isCached = false;
     else if (exists) found += 1;
   }
-  return resident ? found : undefined;
+  return isCached ? found : undefined;
 }
 
 function putAll(context: CommandContext, slot: Slot, args: readonly Uint8Array[]): void {
@@ -104,14 +104,14 @@ function setAllWithOptions(
   context: CommandContext,
   slot: Slot,
   args: readonly Uint8Array[],
-): Reply | typeof NOT_RESIDENT {
+): Reply | typeof CACHE_MISS {
   const { nx, xx, keepTtl, form, time } = optionsOf(args);
   const expiry = form === undefined ? 0 : expiryOf("msetex", form, time as Uint8Array, context.nowMs);
   if (typeof expiry !== "number") return expiry;
   const keys = keysOfPairs(args);
   const found = existing(context, slot, args.slice(1, pairsEnd(args)));
   const heads = keepTtl ? keys.map((key) => context.head(slot, key)) : [];
-  if (found === undefined || heads.includes(undefined)) return NOT_RESIDENT;
+  if (found === undefined || heads.includes(undefined)) return CACHE_MISS;
   if ((nx && found > 0) || (xx && found < keys.length)) return ZERO;
   for (const [at, key] of keys.entries())
     putString(context, slot, key, args[2 * at + 2] as Uint8Array, heads[at]?.expiresAtMs ?? expiry);
@@ -161,7 +161,7 @@ export const stringManyCommands: readonly CommandSpec[] = defineCommands("string
     tips: [MULTI_SHARD, ALL_SUCCEEDED],
     ...checksWithLimit((args, bytesMax) => checkPairs("mset", args, bytesMax)),
     run(context, slot, args) {
-      if (existing(context, slot, args) === undefined) return NOT_RESIDENT;
+      if (existing(context, slot, args) === undefined) return CACHE_MISS;
       putAll(context, slot, args);
       return OK;
     },
@@ -184,7 +184,7 @@ export const stringManyCommands: readonly CommandSpec[] = defineCommands("string
     ...checksWithLimit((args, bytesMax) => checkPairs("msetnx", args, bytesMax)),
     run(context, slot, args) {
       const found = existing(context, slot, args);
-      if (found === undefined) return NOT_RESIDENT;
+      if (found === undefined) return CACHE_MISS;
       if (found > 0) return ZERO;
       putAll(context, slot, args);
       return ONE;

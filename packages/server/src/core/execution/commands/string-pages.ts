@@ -13,7 +13,7 @@ import type { CommandContext } from "./types.ts";
 /*
  * A string is one row of the kind `string`, or a head row of the kind `pagedString` with pages. These functions hide
  * the difference from commands. Where one returns undefined or false, pages are missing or the command has exceeded its
- * limits, and the handler must return NOT_RESIDENT.
+ * limits, and the handler must return CACHE_MISS.
  */
 
 /** The pages of one slot, charged to a command. */

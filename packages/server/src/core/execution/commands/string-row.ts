@@ -2,7 +2,7 @@ import { LEVEL_3, type Level, type Slot, STRING_BYTES_MAX, VALUE_BYTES_MAX } fro
 import { newRow, type Row, type RowHead, RowKind } from "../../storage/store/index.ts";
 import { err, errorReply } from "./errors.ts";
 import { pagedIfLarge, readString } from "./string-pages.ts";
-import { type CommandContext, type CommandSpec, NIL, NOT_RESIDENT, type Reply } from "./types.ts";
+import { type CommandContext, type CommandSpec, NIL, CACHE_MISS, type Reply } from "./types.ts";
 
 export const WRONG_TYPE: Reply = errorReply("WRONGTYPE", "Operation against a key holding the wrong kind of value");
 
@@ -16,10 +16,10 @@ export function bulkOf(
   slot: Slot,
   key: Uint8Array,
   row: Row | null,
-): Reply | typeof NOT_RESIDENT {
+): Reply | typeof CACHE_MISS {
   if (row === null) return NIL;
   const bytes = readString(context, slot, key, row);
-  return bytes === undefined ? NOT_RESIDENT : { type: "bulk", bytes };
+  return bytes === undefined ? CACHE_MISS : { type: "bulk", bytes };
 }
 
 /** The maximum length of a string at a format level. */

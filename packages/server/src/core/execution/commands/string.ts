@@ -16,7 +16,7 @@ import {
   type CommandSpec,
   NIL,
   NO_KEYS,
-  NOT_RESIDENT,
+  CACHE_MISS,
   OK,
   ONE,
   ONE_KEY,
@@ -24,13 +24,13 @@ import {
   ZERO,
 } from "./types.ts";
 
-type HandlerResult = Reply | typeof NOT_RESIDENT;
+type HandlerResult = Reply | typeof CACHE_MISS;
 
 /** Runs SET with options. This is a separate function so that plain SET allocates nothing for options. */
 function setWithOptions(context: CommandContext, slot: Slot, args: readonly Uint8Array[]): HandlerResult {
   const key = args[0] as Uint8Array;
   const row = context.head(slot, key);
-  if (row === undefined) return NOT_RESIDENT;
+  if (row === undefined) return CACHE_MISS;
   const options = stringOptions("set", args, 2);
   if (options === undefined) return SYNTAX_ERROR;
   let expiresAtMs = options.keepTtl && row !== null ? row.expiresAtMs : 0;
@@ -42,10 +42,10 @@ function setWithOptions(context: CommandContext, slot: Slot, args: readonly Uint
   let before: Reply | undefined;
   if (options.get || options.condition !== undefined) {
     const rowWithValue = context.get(slot, key);
-    if (rowWithValue === undefined) return NOT_RESIDENT;
+    if (rowWithValue === undefined) return CACHE_MISS;
     if (!isString(rowWithValue)) return WRONG_TYPE;
     const value = options.get ? bulkOf(context, slot, key, rowWithValue) : undefined;
-    if (value === NOT_RESIDENT) return value;
+    if (value === CACHE_MISS) return value;
     before = value;
     const isMet =
       options.condition === undefined || meetsCondition(context, slot, key, rowWithValue, options.condition);
@@ -84,7 +84,7 @@ function setWithExpiry(name: string, form: ExpireForm): Pick<ShardCommand, "chec
     }),
     run(context, slot, args) {
       const key = args[0] as Uint8Array;
-      if (context.exists(slot, key) === undefined) return NOT_RESIDENT;
+      if (context.exists(slot, key) === undefined) return CACHE_MISS;
       const expiry = expiryOf(name, form, args[1] as Uint8Array, context.nowMs);
       if (typeof expiry !== "number") return expiry;
       putString(context, slot, key, args[2] as Uint8Array, expiry);
@@ -96,7 +96,7 @@ function setWithExpiry(name: string, form: ExpireForm): Pick<ShardCommand, "chec
 function getAndSetExpiry(context: CommandContext, slot: Slot, args: readonly Uint8Array[]): HandlerResult {
   const key = args[0] as Uint8Array;
   const row = context.get(slot, key);
-  if (row === undefined) return NOT_RESIDENT;
+  if (row === undefined) return CACHE_MISS;
   if (row === null) return NIL;
   if (!isString(row)) return WRONG_TYPE;
   const options = stringOptions("getex", args, 1);
@@ -110,7 +110,7 @@ function getAndSetExpiry(context: CommandContext, slot: Slot, args: readonly Uin
     expiresAtMs = expiry;
   }
   const value = bulkOf(context, slot, key, row);
-  if (value === NOT_RESIDENT || expiresAtMs === row.expiresAtMs) return value;
+  if (value === CACHE_MISS || expiresAtMs === row.expiresAtMs) return value;
   if (expiresAtMs !== 0 && expiresAtMs <= context.nowMs) context.delete(slot, key);
   else
     context.put(
@@ -140,7 +140,7 @@ export const stringCommands: readonly CommandSpec[] = defineCommands("string", [
     run(context, slot, args) {
       const key = args[0] as Uint8Array;
       const row = context.get(slot, key);
-      if (row === undefined) return NOT_RESIDENT;
+      if (row === undefined) return CACHE_MISS;
       return isString(row) ? bulkOf(context, slot, key, row) : WRONG_TYPE;
     },
   },
@@ -168,7 +168,7 @@ export const stringCommands: readonly CommandSpec[] = defineCommands("string", [
     run(context, slot, args) {
       if (args.length > 2) return setWithOptions(context, slot, args);
       const key = args[0] as Uint8Array;
-      if (context.exists(slot, key) === undefined) return NOT_RESIDENT;
+      if (context.exists(slot, key) === undefined) return CACHE_MISS;
       // The store copies the payload.
       const payload = args[1] as Uint8Array;
       context.put(slot, key, pagedIfLarge(context, slot, key, newRow(RowKind.string, 0, context.version, payload)));
@@ -194,7 +194,7 @@ export const stringCommands: readonly CommandSpec[] = defineCommands("string", [
     run(context, slot, args) {
       const key = args[0] as Uint8Array;
       const row = context.head(slot, key);
-      if (row === undefined) return NOT_RESIDENT;
+      if (row === undefined) return CACHE_MISS;
       if (row !== null) return ZERO;
       putString(context, slot, key, args[1] as Uint8Array, 0);
       return ONE;
@@ -252,10 +252,10 @@ export const stringCommands: readonly CommandSpec[] = defineCommands("string", [
     run(context, slot, args) {
       const key = args[0] as Uint8Array;
       const row = context.get(slot, key);
-      if (row === undefined) return NOT_RESIDENT;
+      if (row === undefined) return CACHE_MISS;
       if (!isString(row)) return WRONG_TYPE;
       const before = bulkOf(context, slot, key, row);
-      if (before !== NOT_RESIDENT) putString(context, slot, key, args[1] as Uint8Array, 0);
+      if (before !== CACHE_MISS) putString(context, slot, key, args[1] as Uint8Array, 0);
       return before;
     },
   },
@@ -276,11 +276,11 @@ export const stringCommands: readonly CommandSpec[] = defineCommands("string", [
     run(context, slot, args) {
       const key = args[0] as Uint8Array;
       const row = context.get(slot, key);
-      if (row === undefined) return NOT_RESIDENT;
+      if (row === undefined) return CACHE_MISS;
       if (row === null) return NIL;
       if (!isString(row)) return WRONG_TYPE;
       const before = bulkOf(context, slot, key, row);
-      if (before !== NOT_RESIDENT) context.delete(slot, key);
+      if (before !== CACHE_MISS) context.delete(slot, key);
       return before;
     },
   },

@@ -96,6 +96,6 @@ export class CostAccumulator implements TransactionCosts {
 export function workAtMost({ work, values, others }: TransactionCosts, lengths: readonly number[]): number {
   let sum = work;
   for (let at = 0; at < values.length; at += 1) sum += (values[at] as ValueRead).work * (lengths[at] as number);
-  for (const other of others) sum += other.workAtMost(other.at.map((place) => lengths[place] as number));
+  for (const other of others) sum += other.workAtMost(other.at.map((position) => lengths[position] as number));
   return sum;
 }

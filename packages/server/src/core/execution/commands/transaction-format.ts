@@ -134,7 +134,7 @@ export function decodeTransaction(
       watched:
         databases === undefined
           ? watched
-          : watched.map((key, place) => ({ ...key, database: databases[place] as number })),
+          : watched.map((key, position) => ({ ...key, database: databases[position] as number })),
       watchedUntilMs,
       commands: new QueuedCommands(bytes, at, count, databases?.subarray(watched.length), commandOf),
     };
@@ -193,11 +193,11 @@ class QueuedCommands implements TransactionBody {
 
   *[Symbol.iterator](): Generator<QueuedCommand, void> {
     const input = new ByteReader(this.#bytes, this.#at);
-    for (let place = 0; place < this.#count; place += 1) {
+    for (let position = 0; position < this.#count; position += 1) {
       const spec = this.#commandOf(input.u16()) as CommandSpec;
       const args = new Array<Uint8Array>(input.u32());
       for (let at = 0; at < args.length; at += 1) args[at] = input.block();
-      const database = this.#databases?.[place];
+      const database = this.#databases?.[position];
       yield database === undefined ? { spec, args } : { spec, args, database };
     }
   }

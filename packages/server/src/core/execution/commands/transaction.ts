@@ -23,7 +23,7 @@ import {
   type CommandSpec,
   NIL_ARRAY,
   NO_KEYS,
-  NOT_RESIDENT,
+  CACHE_MISS,
   type Reply,
 } from "./types.ts";
 import { arityFits } from "./validate.ts";
@@ -138,7 +138,7 @@ const fixedWorkOf = (args: readonly Uint8Array[], level: Level): number =>
  * take effect. After a row is missed, execution continues without committing, so that all missing rows can be fetched
  * together.
  */
-function run(context: CommandContext, slot: Slot, transaction: Transaction): Reply | typeof NOT_RESIDENT {
+function run(context: CommandContext, slot: Slot, transaction: Transaction): Reply | typeof CACHE_MISS {
   const { slices } = context;
   let progress = slices?.progress;
   if (progress === undefined) {
@@ -162,24 +162,24 @@ function run(context: CommandContext, slot: Slot, transaction: Transaction): Rep
   for (progress.next ??= left.next(); progress.next.done !== true; progress.next = left.next()) {
     if (slices?.stop(rows.workLeft) === true) {
       slices.progress = progress;
-      return NOT_RESIDENT;
+      return CACHE_MISS;
     }
     const { spec, args, database } = progress.next.value;
     assert(spec.run !== undefined, "every queued command has a handler");
-    if (!rows.charge(fixedWorkOf(args, context.level))) return NOT_RESIDENT;
+    if (!rows.charge(fixedWorkOf(args, context.level))) return CACHE_MISS;
     const named = database ?? ownDatabase;
     const reply = runCommand(spec, rows, named === undefined ? slot : rows.slotIn(named, slot), args);
     // The command has exceeded the work limit, possibly through its writes.
-    if (!rows.charge(0)) return NOT_RESIDENT;
-    if (reply === NOT_RESIDENT) progress.isComplete = false;
-    if (reply === NOT_RESIDENT || !progress.isComplete) continue;
+    if (!rows.charge(0)) return CACHE_MISS;
+    if (reply === CACHE_MISS) progress.isComplete = false;
+    if (reply === CACHE_MISS || !progress.isComplete) continue;
     progress.bytes += context.level < LEVEL_3 ? replyBytesBelowLevel3(reply) : replyBytes(reply);
     if (progress.bytes > context.replyBytesMax) return repliesTooLarge(context.replyBytesMax);
     progress.objects += objectCountOf(reply);
     if (progress.objects > objectsMax) return tooManyElements(objectsMax);
     items.push(reply);
   }
-  if (!progress.isComplete || slices?.mayChange(rows.changes) === false) return NOT_RESIDENT;
+  if (!progress.isComplete || slices?.mayChange(rows.changes) === false) return CACHE_MISS;
   rows.commit();
   return { type: "array", items };
 }

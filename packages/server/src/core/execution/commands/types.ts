@@ -32,7 +32,7 @@ export const NO_KEYS = { first: 0, last: 0, step: 0 } as const;
  * A handler returns this if it needs a row that is not in memory, or if it has exceeded its work limit. The handler
  * must not have changed anything. The caller fetches the missing rows and runs the command again.
  */
-export const NOT_RESIDENT: unique symbol = Symbol("not resident");
+export const CACHE_MISS: unique symbol = Symbol("cache miss");
 
 export interface RowChange {
   readonly slot: Slot;
@@ -49,7 +49,7 @@ export interface CollectionPages {
   readonly paging: Paging;
   /** The same as `CommandContext.charge`. */
   charge(bytes: number): boolean;
-  /** Returns undefined if the page is not in memory. The handler must then return `NOT_RESIDENT`. */
+  /** Returns undefined if the page is not in memory. The handler must then return `CACHE_MISS`. */
   page(slot: Slot, valueId: number, page: number): Uint8Array | undefined;
   /** See `PagesAhead.peek`. */
   peekPage(slot: Slot, valueId: number, page: number, bytes: number): Uint8Array | undefined;
@@ -59,7 +59,7 @@ export interface CollectionPages {
   hasPage(slot: Slot, valueId: number, page: number): boolean | undefined;
   /**
    * Reports that a collection's pages have been overwritten (see `btree/value-id.ts`). The caller must return
-   * NOT_RESIDENT, and the command fails without effect.
+   * CACHE_MISS, and the command fails without effect.
    */
   failOnLostPage(valueId: number): void;
   /**
@@ -162,7 +162,7 @@ export interface CommandContext {
   versionOffsetOf?(slot: Slot): number;
   /**
    * Charges the command for work that it is about to do, in bytes scanned or the equivalent. Row lookups are charged
-   * automatically. If this returns false, the work limit is exceeded and the handler must return `NOT_RESIDENT`.
+   * automatically. If this returns false, the work limit is exceeded and the handler must return `CACHE_MISS`.
    */
   charge(bytes: number): boolean;
   /**
@@ -188,7 +188,7 @@ export interface CommandContext {
   readonly databases?: DatabaseChanges | undefined;
   /**
    * Ends the command without effect, so that its node sends it to the coordinator. If this returns true, the handler
-   * must return `NOT_RESIDENT`. It returns false below level 3, where there is no coordinator.
+   * must return `CACHE_MISS`. It returns false below level 3, where there is no coordinator.
    */
   referToCoordinator?(): boolean;
   readonly slices?: TransactionSlices | undefined;
@@ -236,10 +236,10 @@ export interface TransactionSlices {
   /** True if the last time slice ended before the transaction did. */
   readonly isStopped: boolean;
   /**
-   * Call before each command. If it returns true, the time slice is over and the handler must return `NOT_RESIDENT`.
+   * Call before each command. If it returns true, the time slice is over and the handler must return `CACHE_MISS`.
    */
   stop(workLeft: number): boolean;
-  /** Call before committing. If it returns false, rows have been evicted and the handler must return `NOT_RESIDENT`. */
+  /** Call before committing. If it returns false, rows have been evicted and the handler must return `CACHE_MISS`. */
   mayChange(changes: Iterable<RowChange>): boolean;
 }
 
@@ -259,7 +259,7 @@ export interface ScriptCall {
 /** The script engine and script cache of a shard. `scripting/` implements this interface. */
 export interface Scripts {
   /** Runs a script in the context of the command that carries it. */
-  run(context: CommandContext, slot: Slot, call: ScriptCall): Reply | typeof NOT_RESIDENT;
+  run(context: CommandContext, slot: Slot, call: ScriptCall): Reply | typeof CACHE_MISS;
   /** Caches a script until `clear` is called. Returns its SHA-1, or a compilation error. */
   load(text: Uint8Array, level: Level): Reply;
   textOf(sha: Uint8Array): Uint8Array | undefined;
@@ -268,7 +268,7 @@ export interface Scripts {
   clear(): void;
   readonly libraries: LibraryStore;
   /** Runs the top level of a library to find its functions, and stores nothing. */
-  examineLibrary(context: CommandContext, code: Uint8Array): Library | Reply | typeof NOT_RESIDENT;
+  examineLibrary(context: CommandContext, code: Uint8Array): Library | Reply | typeof CACHE_MISS;
 }
 
 export type CommandFlag =
@@ -301,18 +301,18 @@ export interface ChannelSpec {
 
 export type ReplyType = Exclude<Reply["type"], "error">;
 
-/** When the keys of a shard last changed, as places in its log. */
+/** When the keys of a shard last changed, as log sequence numbers (LSNs). */
 export interface KeyHistory {
-  /** The place of the first command that has not been applied. */
-  readonly place: number;
-  /** Returns a place after which no command has written or deleted the key. The caller must have looked the key up. */
+  /** The LSN of the first command that has not been applied. */
+  readonly lsn: number;
+  /** Returns an LSN after which no command has written or deleted the key. The caller must have looked the key up. */
   lastChangeOf(slot: Slot, key: Uint8Array): number;
   /**
-   * Returns a place since which a key that does not exist now is known not to have existed. Later calls on this replica
-   * return the same place until the key is created, or its record is evicted.
+   * Returns an LSN since which a key that does not exist now is known not to have existed. Later calls on this replica
+   * return the same LSN until the key is created, or its record is evicted.
    */
   absentSince(slot: Slot, key: Uint8Array): number;
-  /** How often the slot has changed its owner. Places are comparable only while this stays the same. */
+  /** How often the slot has changed its owner. LSNs are comparable only while this stays the same. */
   movesOf(slot: Slot): number;
   /** Keeps the command's look-ups so far out of the keyspace hits and misses. */
   forgetLookups(): void;
@@ -378,7 +378,7 @@ export interface CostEstimate {
  * Executes a command on a shard. `args` excludes the command name, and its views are valid only during the call. The
  * caller has checked that all keys belong to `slot`, or to its shard if `slot` allows several slots.
  */
-export type Handler = (context: CommandContext, slot: Slot, args: readonly Uint8Array[]) => Reply | typeof NOT_RESIDENT;
+export type Handler = (context: CommandContext, slot: Slot, args: readonly Uint8Array[]) => Reply | typeof CACHE_MISS;
 
 /**
  * Everything that the server knows about one command. Specs are created only by the functions of `define.ts`. COMMAND,

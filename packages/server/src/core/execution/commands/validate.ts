@@ -54,13 +54,13 @@ export function channelsOf({ channels }: CommandSpec, args: readonly Uint8Array[
 export type ShardOf = (slot: Slot) => GroupId | undefined;
 
 /** A key and its slot. */
-export interface KeyPlace {
+export interface KeyLocation {
   readonly key: Uint8Array;
   readonly slot: Slot;
 }
 
 /** Returns a CROSSSLOT error if one command cannot use both keys. */
-export function crossKeyError(first: KeyPlace, other: KeyPlace, shardOf: ShardOf | undefined): Reply | undefined {
+export function crossKeyError(first: KeyLocation, other: KeyLocation, shardOf: ShardOf | undefined): Reply | undefined {
   if (hashSlotOf(other.slot) === hashSlotOf(first.slot)) return undefined;
   if (shardOf === undefined) return crossSlot(first.key, first.slot, other.key, other.slot);
   const [shard, otherShard] = [shardOf(first.slot), shardOf(other.slot)];

@@ -5,7 +5,7 @@ import { Hash } from "./collections/hash-value.ts";
 import { integer } from "./replies.ts";
 import { slotFor } from "./slots.ts";
 import type { Transaction } from "./transaction-format.ts";
-import { type CommandContext, NOT_RESIDENT, type Reply } from "./types.ts";
+import { type CommandContext, CACHE_MISS, type Reply } from "./types.ts";
 
 /**
  * Returns the version that WATCH records for a key, or 0 if the key does not exist. One script can write a key in two
@@ -37,10 +37,10 @@ function nextFieldExpiry(context: CommandContext, slot: Slot, key: Uint8Array): 
 
 /**
  * Runs WATCH on the shard. The reply has the version of each key. From level 3 on, more items follow as far as they
- * are needed: the earliest time at which a field of the keys expires, or 0; a place since which the absent keys have
+ * are needed: the earliest time at which a field of the keys expires, or 0; an LSN since which the absent keys have
  * been absent, or 0 if that is unknown; and the total number of moves of their slots.
  */
-export function watch(context: CommandContext, slot: Slot, keys: readonly Uint8Array[]): Reply | typeof NOT_RESIDENT {
+export function watch(context: CommandContext, slot: Slot, keys: readonly Uint8Array[]): Reply | typeof CACHE_MISS {
   const items: Reply[] = [];
   let isComplete = true;
   let untilMs = Number.POSITIVE_INFINITY;
@@ -65,7 +65,7 @@ export function watch(context: CommandContext, slot: Slot, keys: readonly Uint8A
   if (absentSince !== undefined) items.push(integer(Number.isFinite(untilMs) ? untilMs : 0), integer(absentSince));
   else if (Number.isFinite(untilMs)) items.push(integer(untilMs));
   if (moves > 0) items.push(integer(moves));
-  return isComplete ? { type: "array", items } : NOT_RESIDENT;
+  return isComplete ? { type: "array", items } : CACHE_MISS;
 }
 
 /** Returns true if no watched key has changed, or undefined if that depends on rows that are not in memory. */

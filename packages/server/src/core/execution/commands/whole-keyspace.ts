@@ -22,7 +22,7 @@ import {
   type DatabaseChanges,
   NIL,
   NO_KEYS,
-  NOT_RESIDENT,
+  CACHE_MISS,
   OK,
   type Reply,
 } from "./types.ts";
@@ -47,7 +47,7 @@ const TOO_MANY_BELOW_LEVEL_3 = err(
 );
 const NOT_ON_SHARD = err("only the coordinator can flush or swap databases in a transaction or script");
 
-type Result = Reply | typeof NOT_RESIDENT;
+type Result = Reply | typeof CACHE_MISS;
 type Args = readonly Uint8Array[];
 type Keys = NonNullable<ReturnType<CommandContext["keysOf"]>>;
 
@@ -68,7 +68,7 @@ export const wholeKeyspace: Readonly<
     flags: ["readonly"],
     run(context, slot) {
       const count = context.keyCount(slot);
-      return count === undefined ? NOT_RESIDENT : integer(count);
+      return count === undefined ? CACHE_MISS : integer(count);
     },
   }),
   keys: define({
@@ -156,11 +156,11 @@ function change({ databases }: CommandContext, apply: (databases: DatabaseChange
 
 function withKeys(context: CommandContext, slot: Slot, run: (keys: Keys) => Result): Result {
   const count = context.keyCount(slot);
-  if (count === undefined) return NOT_RESIDENT;
+  if (count === undefined) return CACHE_MISS;
   if (count > LISTED_KEYS_MAX) return context.level < LEVEL_3 ? TOO_MANY_BELOW_LEVEL_3 : TOO_MANY;
-  if (!context.charge(count * LISTED_KEY_WORK_BYTES)) return NOT_RESIDENT;
+  if (!context.charge(count * LISTED_KEY_WORK_BYTES)) return CACHE_MISS;
   const keys = context.keysOf(slot);
-  return keys === undefined ? NOT_RESIDENT : run(keys);
+  return keys === undefined ? CACHE_MISS : run(keys);
 }
 
 /** Returns the keys that match the pattern, or undefined if the command has exceeded its cost limit. */
@@ -181,7 +181,7 @@ const names = (keys: Keys): Reply => array(keys.map(({ key }) => bulk(latin1Byte
 
 function matching(context: CommandContext, keys: Keys, pattern: Uint8Array | undefined): Result {
   const matches = found(context, keys, pattern);
-  if (matches === undefined) return NOT_RESIDENT;
+  if (matches === undefined) return CACHE_MISS;
   return "type" in matches ? matches : names(matches);
 }
 
@@ -203,10 +203,10 @@ function scan(context: CommandContext, slot: Slot, keys: Keys, [cursor, ...optio
     }
   }
   const matches = found(context, keys, pattern);
-  if (matches === undefined) return NOT_RESIDENT;
+  if (matches === undefined) return CACHE_MISS;
   if ("type" in matches) return matches;
   const those = kind === undefined ? matches : ofKind(context, databaseOf(slot), matches, kind);
-  return those === undefined ? NOT_RESIDENT : array([bulkText("0"), names(those)]);
+  return those === undefined ? CACHE_MISS : array([bulkText("0"), names(those)]);
 }
 
 function ofKind(context: CommandContext, database: number, keys: Keys, kind: string): Keys[number][] | undefined {
@@ -214,7 +214,7 @@ function ofKind(context: CommandContext, database: number, keys: Keys, kind: str
   let missed = false;
   for (const one of keys) {
     const type = TYPE.run?.(context, inDatabase(database, one.slot), [latin1Bytes(one.key)]);
-    if (type === NOT_RESIDENT) missed = true;
+    if (type === CACHE_MISS) missed = true;
     else if (type?.type === "simple" && type.text === kind) those.push(one);
   }
   return missed ? undefined : those;

@@ -5,7 +5,7 @@ import {
   err,
   errorReply,
   isWrite,
-  NOT_RESIDENT,
+  CACHE_MISS,
   type Reply,
   recorderFor,
   replyBytes,
@@ -206,7 +206,7 @@ export class Batch {
       return this.#withoutEffect(shardDown(running.downShard), false);
     }
     if (running.hasMissed) this.invalidateFrom(index);
-    if (reply === NOT_RESIDENT) return this.#withoutEffect(running.hasMissed ? SPECULATIVE : this.#failure(), true);
+    if (reply === CACHE_MISS) return this.#withoutEffect(running.hasMissed ? SPECULATIVE : this.#failure(), true);
     const bytes = replyBytes(reply);
     const { events } = this.context;
     // The reply of a write is stored for retries, so it counts as written.
@@ -230,7 +230,7 @@ export class Batch {
     };
   }
 
-  #execute({ spec, slot, args, seed, writer = NO_WRITER }: BatchRequest): Reply | typeof NOT_RESIDENT {
+  #execute({ spec, slot, args, seed, writer = NO_WRITER }: BatchRequest): Reply | typeof CACHE_MISS {
     const { context } = this;
     assert(spec.run !== undefined, "the coordinator gets only commands that run on a shard");
     context.setClock(this.timeMs, this.timeMs);
@@ -246,7 +246,7 @@ export class Batch {
   /** The error of a request that has stopped although it had all its rows. */
   #failure(): Reply {
     const reply = this.context.outcomeOfAbort();
-    assert(reply !== NOT_RESIDENT, "the batch knows of every row that a command has missed");
+    assert(reply !== CACHE_MISS, "the batch knows of every row that a command has missed");
     return reply;
   }
 

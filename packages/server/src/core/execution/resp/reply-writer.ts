@@ -35,16 +35,16 @@ export class ReplyWriter {
   resp: RespVersion = 2;
   #tail: ByteWriter = new ByteWriter(OUTPUT_BYTES_INITIAL);
   /** The finished buffers that precede the tail: views of large values, and the output that came before each. */
-  #sealed: Uint8Array[] = [];
-  #sealedBytes = 0;
+  #finished: Uint8Array[] = [];
+  #finishedBytes = 0;
 
   get length(): number {
-    return this.#sealedBytes + this.#tail.length;
+    return this.#finishedBytes + this.#tail.length;
   }
 
   /** The allocated size of the output buffers, of which `length` bytes are used. */
   get capacityBytes(): number {
-    return this.#sealedBytes + this.#tail.raw.length;
+    return this.#finishedBytes + this.#tail.raw.length;
   }
 
   /**
@@ -52,11 +52,11 @@ export class ReplyWriter {
    * buffer. A large value is a view of a row's bytes, which is safe either way because those bytes never change.
    */
   drain(send: (bytes: Uint8Array) => boolean): void {
-    if (this.#sealed.length > 0) {
-      const sealed = this.#sealed;
-      this.#sealed = [];
-      this.#sealedBytes = 0;
-      for (const bytes of sealed) send(bytes);
+    if (this.#finished.length > 0) {
+      const finished = this.#finished;
+      this.#finished = [];
+      this.#finishedBytes = 0;
+      for (const bytes of finished) send(bytes);
     }
     if (this.#tail.length === 0) return;
     const done = send(this.#tail.view());
@@ -140,7 +140,7 @@ export class ReplyWriter {
   /** Appends bytes that are already encoded, such as a message for several connections. Large parts are not copied. */
   encoded(bytes: Uint8Array): void {
     if (bytes.length < REPLY_UNCOPIED_BYTES_MIN) this.#tail.bytes(bytes);
-    else this.#seal(bytes);
+    else this.#finishChunk(bytes);
   }
 
   #rare(reply: Reply): void {
@@ -226,13 +226,13 @@ export class ReplyWriter {
 
   #largeBulk(bytes: Uint8Array): void {
     this.bulkHeader(bytes.length);
-    this.#seal(bytes);
+    this.#finishChunk(bytes);
     this.#text("\r\n");
   }
 
-  #seal(bytes: Uint8Array): void {
-    this.#sealed.push(this.#tail.copy(), bytes);
-    this.#sealedBytes += this.#tail.length + bytes.length;
+  #finishChunk(bytes: Uint8Array): void {
+    this.#finished.push(this.#tail.copy(), bytes);
+    this.#finishedBytes += this.#tail.length + bytes.length;
     this.#tail.reset();
   }
 

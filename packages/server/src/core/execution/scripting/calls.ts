@@ -27,7 +27,7 @@ import {
   isWrite,
   NIL,
   NOT_AN_INTEGER,
-  NOT_RESIDENT,
+  CACHE_MISS,
   OK,
   ONE_SHARD,
   parseInt64,
@@ -207,7 +207,7 @@ export class Calls implements Commands {
     const reply = runKeyspaceCommand(spec, context, this.#slot, args, isRead);
     // After SWAPDB, the selected database has other rows.
     this.#slot = context.slotIn(database, this.#slot);
-    return reply === NOT_RESIDENT ? this.#miss(args) : reply;
+    return reply === CACHE_MISS ? this.#miss(args) : reply;
   }
 
   #executeOnShard(spec: CommandSpec, name: Uint8Array, args: readonly Uint8Array[]): Reply {
@@ -220,7 +220,7 @@ export class Calls implements Commands {
     if (shardOf(at) !== shardOf(this.#slot)) return this.#referToCoordinator(NOT_LOCAL);
     assert(spec.run !== undefined, "a command with an opcode runs on a shard");
     const reply = runCommand(spec, context, inDatabase(databaseOf(this.#slot), at), args);
-    if (reply === NOT_RESIDENT) return this.#miss(args, this.#lastReplies.get(spec));
+    if (reply === CACHE_MISS) return this.#miss(args, this.#lastReplies.get(spec));
     this.#lastReplies.set(spec, reply);
     return reply;
   }

@@ -4,7 +4,7 @@ import {
   type CommandSpec,
   err,
   isWrite,
-  type NOT_RESIDENT,
+  type CACHE_MISS,
   type Reply,
   wholeKeyspace,
   wholeKeyspaceCommandOf,
@@ -30,7 +30,7 @@ export function runKeyspaceCommand(
   slot: Slot,
   args: readonly Uint8Array[],
   isRead: boolean,
-): Reply | typeof NOT_RESIDENT {
+): Reply | typeof CACHE_MISS {
   // A read runs concurrently with applying, so it would not see all keys as of one point in time.
   if (isRead && spec !== wholeKeyspace.dbsize) return NOT_IN_READS;
   return spec.check?.(args) ?? (spec.run as NonNullable<CommandSpec["run"]>)(context, slot, args);

@@ -22,7 +22,7 @@ import {
   type LibraryFunction,
   type LibraryStore,
   NO_WRITES_FLAG,
-  NOT_RESIDENT,
+  CACHE_MISS,
   Overlay,
   type Reply,
   type ScriptCall,
@@ -175,19 +175,19 @@ export class ShardScripts implements Scripts {
     return this.#effects;
   }
 
-  run(context: CommandContext, slot: Slot, call: ScriptCall): Reply | typeof NOT_RESIDENT {
+  run(context: CommandContext, slot: Slot, call: ScriptCall): Reply | typeof CACHE_MISS {
     this.#runs += 1;
     if (call.source === "function") return this.#runFunction(context, slot, call);
     const bySha = call.source === "sha";
     const script = bySha ? this.#findBySha(call.script, context) : this.#compile(call.script, context.level);
     // Another shard may have the script.
     const isElsewhere = script === NO_SCRIPT && hasOtherShards(this.#lua().shardOf);
-    if (isElsewhere && context.referToCoordinator?.() === true) return NOT_RESIDENT;
+    if (isElsewhere && context.referToCoordinator?.() === true) return CACHE_MISS;
     if ("type" in script) return script;
     const { declared, noWrites } = script.shebang;
     if (call.readOnly && declared && !noWrites) return DECLARES_WRITES;
     const reply = this.#runTraced(script, context, slot, call, call.readOnly || noWrites);
-    if (reply === NOT_RESIDENT) return reply;
+    if (reply === CACHE_MISS) return reply;
     const text = bySha ? undefined : call.script;
     if (!this.#isRead) this.#used.push({ sha: script.sha, text });
     else if (text !== undefined) this.#remember(script.sha, text);
@@ -195,9 +195,9 @@ export class ShardScripts implements Scripts {
   }
 
   /** Only the copy of the image is charged. A node builds it once, which FUNCTION LOAD has been charged for. */
-  #runFunction(context: CommandContext, slot: Slot, call: ScriptCall): Reply | typeof NOT_RESIDENT {
+  #runFunction(context: CommandContext, slot: Slot, call: ScriptCall): Reply | typeof CACHE_MISS {
     const libraries = this.libraries.read(slot);
-    if (libraries === undefined || !context.charge(call.script.length)) return NOT_RESIDENT;
+    if (libraries === undefined || !context.charge(call.script.length)) return CACHE_MISS;
     const found =
       call.script.length > LIBRARY_IMAGE_BYTES_MAX ? undefined : libraries.find(context.latin1(call.script));
     if (found === undefined) return NO_FUNCTION;
@@ -206,11 +206,11 @@ export class ShardScripts implements Scripts {
     if (call.readOnly && !noWrites) return DECLARES_WRITES;
     const { engine, meter } = this.#lua();
     const image = engine.at(context.level).imageOf(library, libraries, meter);
-    if (!context.charge(Math.floor(image.length / IMAGE_BYTES_PER_WORK_BYTE))) return NOT_RESIDENT;
+    if (!context.charge(Math.floor(image.length / IMAGE_BYTES_PER_WORK_BYTE))) return CACHE_MISS;
     return this.#runTraced({ image, index }, context, slot, call, noWrites);
   }
 
-  examineLibrary(context: CommandContext, code: Uint8Array): Library | Reply | typeof NOT_RESIDENT {
+  examineLibrary(context: CommandContext, code: Uint8Array): Library | Reply | typeof CACHE_MISS {
     this.#runs += 1;
     const { engine, meter } = this.#lua();
     const lines: Effect[] = [];
@@ -219,7 +219,7 @@ export class ShardScripts implements Scripts {
         lines.push({ type: "log", level, text: text.slice(0, LIBRARY_LOG_LINE_BYTES_MAX) });
     };
     const { result, instructions } = engine.at(context.level).loadLibrary(code, log, meter);
-    if (!context.charge(code.length + instructions * INSTRUCTION_WORK_BYTES)) return NOT_RESIDENT;
+    if (!context.charge(code.length + instructions * INSTRUCTION_WORK_BYTES)) return CACHE_MISS;
     this.#effects.push(...lines);
     return "type" in result ? result : result.library;
   }
@@ -230,10 +230,10 @@ export class ShardScripts implements Scripts {
     slot: Slot,
     call: ScriptCall,
     readOnly: boolean,
-  ): Reply | typeof NOT_RESIDENT {
+  ): Reply | typeof CACHE_MISS {
     const trace = this.#lua().isTracing?.() === true ? new ScriptCalls() : undefined;
     const reply = this.#execute(program, new Overlay(context), slot, call, readOnly, trace);
-    return reply === NOT_RESIDENT ? reply : withScriptCalls(reply, trace);
+    return reply === CACHE_MISS ? reply : withScriptCalls(reply, trace);
   }
 
   #execute(
@@ -243,7 +243,7 @@ export class ShardScripts implements Scripts {
     call: ScriptCall,
     readOnly: boolean,
     trace: ScriptCalls | undefined,
-  ): Reply | typeof NOT_RESIDENT {
+  ): Reply | typeof CACHE_MISS {
     const calls = this.#calls;
     const { engine, meter } = this.#lua();
     const runtime = engine.at(overlay.level);
@@ -265,11 +265,11 @@ export class ShardScripts implements Scripts {
     );
     try {
       const result = runtime.run(program, call.keys, call.args, this.#seed(overlay.version), budget, calls, meter);
-      if (calls.missed > 0) return NOT_RESIDENT;
+      if (calls.missed > 0) return CACHE_MISS;
       if (result === "budget" && budget < instructionsMax) {
         // The command's cost limit was exceeded, not the script's instruction limit.
         overlay.charge(overlay.workLeft + 1);
-        return NOT_RESIDENT;
+        return CACHE_MISS;
       }
       if (typeof result === "string") {
         // Otherwise a transaction could hold any number of scripts that run until their limit.
@@ -283,7 +283,7 @@ export class ShardScripts implements Scripts {
       for (const effect of calls.effects) this.#effects.push(effect);
       return reply;
     } catch (error) {
-      if (error === ABANDONED) return NOT_RESIDENT;
+      if (error === ABANDONED) return CACHE_MISS;
       throw error;
     } finally {
       calls.end();

@@ -20,10 +20,10 @@ const FORMAT = 1;
 const FORMAT_WITHIN = 2;
 
 /**
- * A place is the position of a command in the log: entry index × PLACES + position in the entry. Session ids are
- * places, and so are row versions from level 2 on. That makes them unique in the group without a counter.
+ * The log sequence number (LSN) of a command is its position in the log: entry index × LSNS_PER_ENTRY + position in the entry. Session ids are
+ * LSNs, and so are row versions from level 2 on. That makes them unique in the group without a counter.
  */
-export const PLACES = 8192;
+export const LSNS_PER_ENTRY = 8192;
 
 export interface AppliedPosition {
   readonly index: Index;
@@ -90,9 +90,9 @@ export class AppliedState {
     return new AppliedState(row);
   }
 
-  /** The place of the first command that has not been applied. */
-  get place(): number {
-    return (this.index + 1) * PLACES + this.commandsApplied;
+  /** The LSN of the first command that has not been applied. */
+  get lsn(): number {
+    return (this.index + 1) * LSNS_PER_ENTRY + this.commandsApplied;
   }
 
   /** Records that one more command of the next entry has been applied. */

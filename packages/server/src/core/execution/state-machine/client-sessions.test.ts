@@ -65,7 +65,7 @@ test("the window of sequence numbers is limited, and starts at the first unackno
   expect(run(sessions, 3 * window, 2 * window + 1)[1]).toBe(true);
 });
 
-test("a full table refuses new sessions and evicts none; closing a session frees its place", () => {
+test("a full table refuses new sessions and evicts none; closing a session frees its LSN", () => {
   const limits: ClientSessionLimits = { ...CLIENT_SESSION_LIMITS, sessionsMax: 2 };
   const sessions = new ClientSessions(0, limits);
   sessions.open(ID, BASE);

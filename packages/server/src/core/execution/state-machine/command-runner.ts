@@ -1,6 +1,6 @@
 import { assert, type Index, LEVEL_1 } from "../../base/index.ts";
-import { type CommandSpec, NOT_RESIDENT, type Reply, runCommand, VALUES_TOO_LARGE } from "../commands/index.ts";
-import { PLACES } from "./applied.ts";
+import { type CommandSpec, CACHE_MISS, type Reply, runCommand, VALUES_TOO_LARGE } from "../commands/index.ts";
+import { LSNS_PER_ENTRY } from "./applied.ts";
 import { NO_LIMITS } from "./command-limits.ts";
 import type { CommandState } from "./command-state.ts";
 import type { CommandView } from "./entry.ts";
@@ -29,16 +29,16 @@ export class CommandRunner {
   }
 
   /**
-   * Runs one command. Returns NOT_RESIDENT if the command needs a row that is not resident, that is, not in memory. The
+   * Runs one command. Returns CACHE_MISS if the command needs a row that is not in the cache. The
    * caller then fetches the row and runs the command again.
    */
-  run(spec: RunnableSpec, command: CommandView, index: Index, position: number): Reply | typeof NOT_RESIDENT {
+  run(spec: RunnableSpec, command: CommandView, index: Index, position: number): Reply | typeof CACHE_MISS {
     const { context, databases, limits, scripts } = this.#state;
     if (context.level === LEVEL_1) return this.#runAtLevel1(spec, command, index, position);
     const slot = databases.storedSlotOf(command.slot);
-    // This number is the command's place: its position in the log, which is unique and the same on all replicas.
-    context.version = index * PLACES + position;
-    context.seed = (index * PLACES + position) | 0;
+    // This number is the command's log sequence number (LSN), which is unique and the same on all replicas.
+    context.version = index * LSNS_PER_ENTRY + position;
+    context.seed = (index * LSNS_PER_ENTRY + position) | 0;
     context.begin(limits);
     context.locks = this.#state.participant.held;
     context.pages.isReplySelfContained = spec.isReplySelfContained === true;
@@ -53,7 +53,7 @@ export class CommandRunner {
         : this.transactions.run(spec, slot, args);
     if (this.transactions.isSuspended) return reply;
     this.workBytes += context.limits.workBytesMax - context.workLeft;
-    if (reply === NOT_RESIDENT) return context.outcomeOfAbort();
+    if (reply === CACHE_MISS) return context.outcomeOfAbort();
     context.reports.send(context);
     if (scripts.ran) this.#commitScripts(spec, reply);
     return reply;
@@ -65,7 +65,7 @@ export class CommandRunner {
     context.version = index;
     context.begin(NO_LIMITS);
     const reply = spec.run(context, slot, args);
-    assert(reply !== NOT_RESIDENT, "at level 1 all rows of an entry are in memory while it is applied");
+    assert(reply !== CACHE_MISS, "at level 1 all rows of an entry are in memory while it is applied");
     return reply;
   }
 

@@ -21,10 +21,10 @@ export class Databases {
   #dirty = false;
   /** False as long as the mapping is the identity. */
   #swapped = false;
-  /** The place (position in the log) of the last SWAPDB that this process has applied. */
+  /** The LSN of the last SWAPDB that this process has applied. */
   swappedAt = 0;
   /**
-   * By the store's number: the place of the last SWAPDB that moved the database at level 3, or 0. WATCH depends on it,
+   * By the store's number: the LSN of the last SWAPDB that moved the database at level 3, or 0. WATCH depends on it,
    * so it is stored.
    */
   readonly #lastSwaps: number[] = new Array<number>(DATABASES).fill(0);
@@ -57,15 +57,15 @@ export class Databases {
     return this.#lastSwaps[number] as number;
   }
 
-  swap(one: number, other: number, place: number, level: Level): void {
+  swap(one: number, other: number, lsn: number, level: Level): void {
     if (level >= LEVEL_3 && one !== other) {
-      for (const database of [one, other]) this.#lastSwaps[this.numberOf(database)] = place;
+      for (const database of [one, other]) this.#lastSwaps[this.numberOf(database)] = lsn;
     }
     const numbers = this.#numbers;
     [numbers[one], numbers[other]] = [this.numberOf(other), this.numberOf(one)];
     this.#swapped = true;
     this.#dirty = true;
-    this.swappedAt = place;
+    this.swappedAt = lsn;
   }
 
   writeChanges(put: (name: string, bytes: Uint8Array) => void): void {
@@ -73,7 +73,7 @@ export class Databases {
     this.#dirty = false;
     const out = new ByteWriter(DATABASES);
     out.bytes(this.#numbers);
-    if (this.#lastSwaps.some((place) => place > 0)) for (const place of this.#lastSwaps) out.u64(place);
+    if (this.#lastSwaps.some((lsn) => lsn > 0)) for (const lsn of this.#lastSwaps) out.u64(lsn);
     put(ROW, out.copy());
   }
 

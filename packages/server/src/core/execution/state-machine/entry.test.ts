@@ -3,7 +3,7 @@ import { fileURLToPath } from "node:url";
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import { inDatabase, SherdError, slot, utf8Bytes } from "../../base/index.ts";
-import { CHAIN_MAX, type CommandOrigin, EntryDecoder, EntryEncoder, NO_CHAIN } from "./entry.ts";
+import { PIPELINE_ID_MAX, type CommandOrigin, EntryDecoder, EntryEncoder, NO_PIPELINE } from "./entry.ts";
 
 const golden = fileURLToPath(new URL("golden/entry.hex", import.meta.url));
 const origin: CommandOrigin = { session: 8193, sequence: 7, ackedBelow: 5 };
@@ -39,14 +39,14 @@ const command = fc.record({
     { nil: undefined },
   ),
   args: fc.array(bytes, { maxLength: 5 }),
-  chain: fc.oneof(fc.constant(NO_CHAIN), fc.integer({ min: 1, max: CHAIN_MAX })),
+  pipelineId: fc.oneof(fc.constant(NO_PIPELINE), fc.integer({ min: 1, max: PIPELINE_ID_MAX })),
 });
 
 test("commands are decoded in the order in which they were encoded", () => {
   fc.assert(
     fc.property(fc.array(command, { maxLength: 20 }), fc.nat(2 ** 42), (commands, timeMs) => {
       const encoder = new EntryEncoder();
-      for (const one of commands) encoder.add(one.opcode, slot(one.slot), one.origin, one.args, one.chain);
+      for (const one of commands) encoder.add(one.opcode, slot(one.slot), one.origin, one.args, one.pipelineId);
       const back = decode(encoder.finish(timeMs));
       expect(encoder.count).toBe(0);
       expect(back.timeMs).toBe(timeMs);
@@ -58,7 +58,7 @@ test("commands are decoded in the order in which they were encoded", () => {
           sequence: one.origin?.sequence ?? 0,
           ackedBelow: one.origin?.ackedBelow ?? 0,
           isFromClient: one.origin?.isFromClient ?? false,
-          chain: one.chain,
+          pipelineId: one.pipelineId,
           args: one.args.map((arg) => [...arg]),
         })),
       );
@@ -70,7 +70,7 @@ test("corrupt entries are rejected with an error code, and never read past their
   fc.assert(
     fc.property(fc.array(command, { minLength: 1, maxLength: 5 }), fc.nat(), fc.boolean(), (commands, at, longer) => {
       const encoder = new EntryEncoder();
-      for (const one of commands) encoder.add(one.opcode, slot(one.slot), one.origin, one.args, one.chain);
+      for (const one of commands) encoder.add(one.opcode, slot(one.slot), one.origin, one.args, one.pipelineId);
       const whole = encoder.finish(1);
       const damaged = longer ? new Uint8Array([...whole, 1]) : whole.slice(0, at % whole.length);
       expect(() => decode(damaged)).toThrow(SherdError);
@@ -96,7 +96,7 @@ test("skimming yields the same first arguments as decoding, and stops where an e
     fc.property(fc.array(anywhere, { minLength: 1, maxLength: 20 }), fc.nat(25), fc.nat(), (commands, max, cut) => {
       const encoder = new EntryEncoder();
       const ends = commands.map(([one, database]) => {
-        encoder.add(one.opcode, inDatabase(database, slot(one.slot)), one.origin, one.args, one.chain);
+        encoder.add(one.opcode, inDatabase(database, slot(one.slot)), one.origin, one.args, one.pipelineId);
         return encoder.bytes;
       });
       const whole = encoder.finish(1);

@@ -20,7 +20,7 @@ import {
  * applied. Golden files guard the format.
  *
  *   u8 version · u64 log time (ms) · u16 count · count × command
- *   command: u16 opcode · u16 slot · u64 session · [u32 chain] · [if session: u64 sequence · u64 acknowledged below]
+ *   command: u16 opcode · u16 slot · u64 session · [u32 pipeline] · [if session: u64 sequence · u64 acknowledged below]
  *            · args · [u8 database]
  *   args: u16 count · count × (u32 length · bytes)
  */
@@ -33,11 +33,11 @@ const COMMAND_BYTES_MIN = 14;
 
 export const NO_SESSION = 0;
 
-/** A chain id is between 1 and CHAIN_MAX: see `ChainFeature`. */
-export const NO_CHAIN = 0;
-export const CHAIN_MAX: number = 2 ** 30 - 1;
-/** This bit in the upper half of the session field says that a chain id follows. It needs format level 3. */
-const HAS_CHAIN = 0x2000_0000;
+/** A pipeline id is between 1 and PIPELINE_ID_MAX: see `PipelineOrderFeature`. */
+export const NO_PIPELINE = 0;
+export const PIPELINE_ID_MAX: number = 2 ** 30 - 1;
+/** This bit in the upper half of the session field says that a pipeline id follows. It needs format level 3. */
+const HAS_PIPELINE_ID = 0x2000_0000;
 
 /** A hash slot has 14 bits. One more bit says that the command's keys may be in other slots of the shard. */
 const SLOT_BITS = 0x7fff;
@@ -92,7 +92,7 @@ export function encodeSequence(out: ByteWriter, { sequence, ackedBelow, isFromCl
  */
 export function decodeSequence(
   input: ByteReader,
-  origin: Omit<CommandView, "opcode" | "slot" | "chain" | "args">,
+  origin: Omit<CommandView, "opcode" | "slot" | "pipelineId" | "args">,
 ): void {
   origin.sequence = input.u64();
   const low = input.u32();
@@ -147,17 +147,17 @@ export class EntryEncoder {
     slot: Slot,
     origin: CommandOrigin | undefined,
     args: readonly Uint8Array[],
-    chain: number = NO_CHAIN,
+    pipelineId: number = NO_PIPELINE,
   ): void {
     const out = this.#out;
     const session = origin === undefined ? NO_SESSION : origin.session;
     out.u16(opcode);
     out.u16(slotField(slot));
-    if (chain === NO_CHAIN) out.u64(session);
+    if (pipelineId === NO_PIPELINE) out.u64(session);
     else {
       out.u32(session >>> 0);
-      out.u32(Math.floor(session / 2 ** 32) | HAS_CHAIN);
-      out.u32(chain);
+      out.u32(Math.floor(session / 2 ** 32) | HAS_PIPELINE_ID);
+      out.u32(pipelineId);
     }
     if (origin !== undefined && session !== NO_SESSION) encodeSequence(out, origin);
     encodeCommandArgs(out, args);
@@ -196,7 +196,7 @@ export interface CommandView {
   sequence: number;
   ackedBelow: number;
   isFromClient: boolean;
-  chain: number;
+  pipelineId: number;
   args: Uint8Array[];
 }
 
@@ -220,7 +220,7 @@ export class EntryDecoder {
     sequence: 0,
     ackedBelow: 0,
     isFromClient: false,
-    chain: NO_CHAIN,
+    pipelineId: NO_PIPELINE,
     args: [],
   };
 
@@ -271,8 +271,8 @@ export class EntryDecoder {
       const opcode = u16At(bytes, at);
       const field = u16At(bytes, at + 2);
       const high = u32At(bytes, at + 8);
-      at += (u32At(bytes, at + 4) | (high & ~HAS_CHAIN)) === NO_SESSION ? 12 : 28;
-      if ((high & HAS_CHAIN) !== 0) at += 4;
+      at += (u32At(bytes, at + 4) | (high & ~HAS_PIPELINE_ID)) === NO_SESSION ? 12 : 28;
+      if ((high & HAS_PIPELINE_ID) !== 0) at += 4;
       const args = u16At(bytes, at);
       const first = at + 6;
       at += 2;
@@ -298,11 +298,11 @@ export class EntryDecoder {
     const field = input.u16();
     const low = input.u32();
     const high = input.u32();
-    const hasChain = (high & HAS_CHAIN) !== 0;
-    const upper = hasChain ? high - HAS_CHAIN : high;
+    const hasPipelineId = (high & HAS_PIPELINE_ID) !== 0;
+    const upper = hasPipelineId ? high - HAS_PIPELINE_ID : high;
     command.session = upper === 0 ? low : upper * 2 ** 32 + low;
     if (!Number.isSafeInteger(command.session)) throw new ShortInput("The session id is too large.");
-    command.chain = hasChain ? input.u32() : NO_CHAIN;
+    command.pipelineId = hasPipelineId ? input.u32() : NO_PIPELINE;
     if (command.session === NO_SESSION) {
       command.sequence = 0;
       command.ackedBelow = 0;

@@ -2,7 +2,7 @@ import { type Slot, slot as toSlot } from "../../base/index.ts";
 import type { Env } from "../../env/index.ts";
 import type { Keyspace, Store } from "../../storage/store/index.ts";
 import type { AdmissionControl } from "../admission/index.ts";
-import type { CommandSpec, NOT_RESIDENT, Reply } from "../commands/index.ts";
+import type { CommandSpec, CACHE_MISS, Reply } from "../commands/index.ts";
 import type { AppliedState } from "./applied.ts";
 import type { CommandLimits } from "./command-limits.ts";
 import type { KeyCounts } from "./counts.ts";
@@ -31,11 +31,11 @@ export interface ShardFeature<Operation extends ShardOperation = never> {
 }
 
 /**
- * Applies one log operation. `place` is its position in the log (see `PLACES`). If the handler needs rows that are not
- * in memory, it must return NOT_RESIDENT before it changes anything, and it is called again when they have been
+ * Applies one log operation. `lsn` is its log sequence number (see `LSNS_PER_ENTRY`). If the handler needs rows that are not
+ * in memory, it must return CACHE_MISS before it changes anything, and it is called again when they have been
  * fetched.
  */
-export type OperationHandler = (command: CommandView, place: number) => Reply | typeof NOT_RESIDENT;
+export type OperationHandler = (command: CommandView, lsn: number) => Reply | typeof CACHE_MISS;
 
 /** A check that runs before every command and operation of an entry. It is on the hot path and must not allocate. */
 export interface CommandGuard {

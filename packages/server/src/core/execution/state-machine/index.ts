@@ -40,7 +40,7 @@ export { COMMAND_LIMITS, type CommandLimits } from "./command-limits.ts";
 export { assembledBytesOf, CommandSplitter, decodeAssembledCommand, decodeCommandPart } from "./command-parts.ts";
 export { Databases } from "./databases.ts";
 export {
-  CHAIN_MAX,
+  PIPELINE_ID_MAX,
   type CommandOrigin,
   type CommandView,
   decodeCommandArgs,
@@ -51,7 +51,7 @@ export {
   encodeCommandArgs,
   encodeDatabase,
   encodeSequence,
-  NO_CHAIN,
+  NO_PIPELINE,
   NO_SESSION,
   originAt,
   slotField,

@@ -27,7 +27,7 @@ interface LookupCounts {
 
 /**
  * Tells when a key last changed. A row has its version for that. A deleted key has no row, so this class records the
- * places of deletions in a hash table. The table is not replicated, and exists only once a read has asked for it.
+ * LSNs of deletions in a hash table. The table is not replicated, and exists only once a read has asked for it.
  */
 export class ShardKeyHistory implements KeyHistory {
   readonly #keyspace: Pick<Keyspace, "head">;
@@ -36,10 +36,10 @@ export class ShardKeyHistory implements KeyHistory {
   readonly #counts: LookupCounts;
   readonly #ownership: Pick<SlotOwnership, "historyOf"> | undefined;
   #deletions: Float64Array | undefined;
-  /** Any key may have been deleted at this place (log position): by a flush, or because the table did not exist yet. */
+  /** Any key may have been deleted at this LSN: by a flush, or because the table did not exist yet. */
   #anyDeletedAt = 0;
   /**
-   * By hash, the keys that WATCH has found absent and that have not been written since, with the place of the WATCH.
+   * By hash, the keys that WATCH has found absent and that have not been written since, with the LSN of the WATCH.
    */
   #absent: Map<number, number> = new Map();
   #olderAbsent: Map<number, number> = new Map();
@@ -58,14 +58,14 @@ export class ShardKeyHistory implements KeyHistory {
     this.#counts = counts;
   }
 
-  get place(): number {
-    return this.#applied.place;
+  get lsn(): number {
+    return this.#applied.lsn;
   }
 
   lastChangeOf(slot: Slot, key: Uint8Array): number {
     if (this.#deletions === undefined) {
       this.#deletions = new Float64Array(BUCKETS);
-      this.#anyDeletedAt = this.place - 1;
+      this.#anyDeletedAt = this.lsn - 1;
     }
     const row = this.#keyspace.head(slot, key);
     const changedAt = row?.version ?? Math.max(this.#anyDeletedAt, this.#deletions[bucketOf(slot, key)] as number);
@@ -78,7 +78,7 @@ export class ShardKeyHistory implements KeyHistory {
     if (since === undefined) {
       if (this.#absent.size >= ABSENT_KEYS_PER_GENERATION)
         [this.#olderAbsent, this.#absent] = [this.#absent, new Map()];
-      since = this.place;
+      since = this.lsn;
       this.#absent.set(hash, since);
     }
     return Math.max(since, this.#databases.lastSwapOf(databaseOf(slot)) + 1);
@@ -103,12 +103,12 @@ export class ShardKeyHistory implements KeyHistory {
   /** Call this before a row is deleted. Removing an expired row changes nothing that a client can see. */
   deleting(slot: Slot, key: Uint8Array, hasExpired: boolean): void {
     if (this.#deletions === undefined) return;
-    const changedAt = (hasExpired ? this.#keyspace.head(slot, key)?.version : undefined) ?? this.place;
+    const changedAt = (hasExpired ? this.#keyspace.head(slot, key)?.version : undefined) ?? this.lsn;
     const bucket = bucketOf(slot, key);
     this.#deletions[bucket] = Math.max(this.#deletions[bucket] as number, changedAt);
   }
 
   flushed(): void {
-    this.#anyDeletedAt = this.place;
+    this.#anyDeletedAt = this.lsn;
   }
 }

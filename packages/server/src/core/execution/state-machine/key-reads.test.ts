@@ -13,8 +13,8 @@ import {
 import { encodeReply } from "./reply.ts";
 
 const golden = fileURLToPath(new URL("golden/key-reads.hex", import.meta.url));
-const REQUEST = { place: CURSOR_IDS_END - 1, toSlot: slot(16383), keysMax: 1_000, pattern: utf8Bytes("user:*") };
-const REPLY = { keys: [utf8Bytes("a"), utf8Bytes("")], examined: 3, next: { slot: slot(7), place: 2 ** 33 } };
+const REQUEST = { cursorId: CURSOR_IDS_END - 1, toSlot: slot(16383), keysMax: 1_000, pattern: utf8Bytes("user:*") };
+const REPLY = { keys: [utf8Bytes("a"), utf8Bytes("")], examined: 3, next: { slot: slot(7), cursorId: 2 ** 33 } };
 
 test("the wire format does not change by accident", () => {
   const out = new ByteWriter(64);
@@ -28,7 +28,7 @@ test("the wire format does not change by accident", () => {
 
 test("encoding and decoding round-trip", () => {
   expect(decodeKeyPageRequest(encodeKeyPageRequest(REQUEST))).toEqual(REQUEST);
-  const whole = { ...REQUEST, place: 0, pattern: undefined };
+  const whole = { ...REQUEST, cursorId: 0, pattern: undefined };
   expect(decodeKeyPageRequest(encodeKeyPageRequest(whole))).toEqual(whole);
   expect(decodeKeyPageReply(encodeKeyPageReply(REPLY))).toEqual(REPLY);
 });

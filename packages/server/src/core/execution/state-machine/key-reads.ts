@@ -90,7 +90,7 @@ export interface KeyPageRequest {
    * The id of the cursor, given out by the replica, at which to continue within the first slot. 0 starts at the slot's
    * first key.
    */
-  readonly place: number;
+  readonly cursorId: number;
   /** The last slot to scan. */
   readonly toSlot: Slot;
   /** About this many keys are examined. The keys of a small slot are always returned together. */
@@ -104,17 +104,17 @@ export interface KeyPageReply {
   /** How many keys were examined. */
   readonly examined: number;
   /** Where to continue. It is undefined when all slots have been scanned. */
-  readonly next: { readonly slot: Slot; readonly place: number } | undefined;
+  readonly next: { readonly slot: Slot; readonly cursorId: number } | undefined;
 }
 
 const TWO_32 = 2 ** 32;
 /** The request has a u48 cursor id, the u16 last slot and a u32 count. */
 const REQUEST_BYTES = 12;
 
-export function encodeKeyPageRequest({ place, toSlot, keysMax, pattern }: KeyPageRequest): Uint8Array[] {
+export function encodeKeyPageRequest({ cursorId, toSlot, keysMax, pattern }: KeyPageRequest): Uint8Array[] {
   const out = new ByteWriter(REQUEST_BYTES);
-  out.u32(place % TWO_32);
-  out.u16(Math.floor(place / TWO_32));
+  out.u32(cursorId % TWO_32);
+  out.u16(Math.floor(cursorId / TWO_32));
   out.u16(toSlot);
   out.u32(keysMax);
   return pattern === undefined ? [out.copy()] : [out.copy(), pattern];
@@ -126,11 +126,11 @@ export function decodeKeyPageRequest(args: readonly Uint8Array[]): KeyPageReques
   if (fields?.length !== REQUEST_BYTES || args.length > 2) return undefined;
   if (pattern !== undefined && pattern.length > REQUEST_LIMITS.patternBytesMax) return undefined;
   const input = new ByteReader(fields);
-  const place = input.u32() + input.u16() * TWO_32;
+  const cursorId = input.u32() + input.u16() * TWO_32;
   const toSlot = input.u16() as Slot;
   const keysMax = input.u32();
-  if (place >= CURSOR_IDS_END || toSlot >= SLOT_COUNT || keysMax < 1 || keysMax > KEY_PAGE_KEYS_MAX) return undefined;
-  return { place, toSlot, keysMax, pattern };
+  if (cursorId >= CURSOR_IDS_END || toSlot >= SLOT_COUNT || keysMax < 1 || keysMax > KEY_PAGE_KEYS_MAX) return undefined;
+  return { cursorId, toSlot, keysMax, pattern };
 }
 
 /** Whether the arguments are valid for the read. */
@@ -238,19 +238,19 @@ export function decodeKeyWait(given: Slot, [fields, ...keys]: readonly Uint8Arra
 }
 
 export const encodeKeyPageReply = ({ keys, examined, next }: KeyPageReply): Reply =>
-  array([integer(next?.slot ?? SLOT_COUNT), integer(next?.place ?? 0), integer(examined), array(keys.map(bulk))]);
+  array([integer(next?.slot ?? SLOT_COUNT), integer(next?.cursorId ?? 0), integer(examined), array(keys.map(bulk))]);
 
 /** Returns undefined for a malformed reply. */
 export function decodeKeyPageReply(reply: Reply): KeyPageReply | undefined {
   if (reply.type !== "array") return undefined;
-  const [slot, place, examined, found] = reply.items;
-  if (slot?.type !== "integer" || place?.type !== "integer" || examined?.type !== "integer") return undefined;
+  const [slot, cursorId, examined, found] = reply.items;
+  if (slot?.type !== "integer" || cursorId?.type !== "integer" || examined?.type !== "integer") return undefined;
   if (found?.type !== "array") return undefined;
   const keys: Uint8Array[] = [];
   for (const item of found.items) {
     if (item.type !== "bulk") return undefined;
     keys.push(item.bytes);
   }
-  const at = { slot: Number(slot.value) as Slot, place: Number(place.value) };
+  const at = { slot: Number(slot.value) as Slot, cursorId: Number(cursorId.value) };
   return { keys, examined: Number(examined.value), next: at.slot < SLOT_COUNT ? at : undefined };
 }

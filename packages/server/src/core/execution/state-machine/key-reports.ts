@@ -5,7 +5,7 @@ import {
   type EventSink,
   type KeyEvents,
   NO_KEYS,
-  NOT_RESIDENT,
+  CACHE_MISS,
   type Reply,
   recorderFor,
   runCommand,
@@ -58,10 +58,10 @@ export class KeyReports {
     context: RecordingContext,
     operation: Required<Pick<CommandSpec, "run" | "events">>,
     slot: Slot,
-  ): Reply | typeof NOT_RESIDENT {
+  ): Reply | typeof CACHE_MISS {
     this.beginWrite(context);
     const reply = runCommand({ ...operation, keys: NO_KEYS, keyUses: [] }, context, slot, []);
-    if (reply !== NOT_RESIDENT) this.send(context);
+    if (reply !== CACHE_MISS) this.send(context);
     return reply;
   }
 

@@ -28,7 +28,7 @@ import {
   err,
   type KeyEvents,
   NEEDS_COORDINATOR,
-  NOT_RESIDENT,
+  CACHE_MISS,
   type Presence,
   type Reply,
   type RowChange,
@@ -64,7 +64,7 @@ const LOST_PAGE = err(
 type Counts = Pick<KeyCounts, "change" | "changeExpiring" | "changeHashesWithTtls" | "keysIn">;
 
 /**
- * A command's view of the rows. It hides expired keys, maintains the key counts, records the rows that are not resident
+ * A command's view of the rows. It hides expired keys, maintains the key counts, records the rows that are not cached
  * (in memory), and charges the command's work, that is, counts it against the command's limits. Expiry is judged by log
  * time (the highest leader timestamp applied so far), and for a read also by the leader's clock. Once a command exceeds
  * a limit, every row looks absent from memory, so the command ends without effect. A large value is stored in pages.
@@ -172,9 +172,9 @@ export class RowContext extends CommandBudget implements CommandContext, PageBud
     this.pages.begin();
   }
 
-  /** The result of a command that has returned NOT_RESIDENT. If no row is missing, the command has failed for good. */
-  outcomeOfAbort(): Reply | typeof NOT_RESIDENT {
-    if (this.missing.length > 0 || this.keysNeeded !== undefined) return NOT_RESIDENT;
+  /** The result of a command that has returned CACHE_MISS. If no row is missing, the command has failed for good. */
+  outcomeOfAbort(): Reply | typeof CACHE_MISS {
+    if (this.missing.length > 0 || this.keysNeeded !== undefined) return CACHE_MISS;
     if (this.#failure !== undefined) return this.#failure;
     mark("state machine: command exceeds its limits");
     assert(!this.isWithinLimits, "a command whose rows are in memory completes or reaches a limit");
@@ -471,16 +471,16 @@ export class RowContext extends CommandBudget implements CommandContext, PageBud
   }
 
   /** This charges nothing, because a replica that runs the whole transaction in one time slice never calls it. */
-  areResident(changes: Iterable<RowChange>): boolean {
-    let areResident = true;
+  areCached(changes: Iterable<RowChange>): boolean {
+    let areCached = true;
     for (const { slot: given, key } of changes) {
       const slot = slotFor(given, key);
       const expiresAtMs = this.#keyspace.expiryOf(slot, key);
       if (expiresAtMs === undefined) this.#missHead(slot, key);
-      if (expiresAtMs === undefined || (expiresAtMs > 0 && !this.#canFreePages(slot, key))) areResident = false;
+      if (expiresAtMs === undefined || (expiresAtMs > 0 && !this.#canFreePages(slot, key))) areCached = false;
     }
-    if (!areResident) mark("state machine: rows of a transaction were evicted");
-    return areResident;
+    if (!areCached) mark("state machine: rows of a transaction were evicted");
+    return areCached;
   }
 
   #hasExpired(expiresAtMs: number): boolean {

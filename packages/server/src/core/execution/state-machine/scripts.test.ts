@@ -16,7 +16,7 @@ import {
   type CommandSpec,
   commandByName,
   commandByOpcode,
-  NOT_RESIDENT,
+  CACHE_MISS,
   type Reply,
   scriptCallsOf,
   TransactionEncoder,
@@ -190,13 +190,13 @@ test("a write that runs between the time slices of a read-only EXEC publishes on
   const { machine, effects } = replica;
   const parts = new SlicedRead(1);
   const args = execOf(["get", "a"], ["get", "b"], ["eval_ro", "return 1", "0"]);
-  const read = (): Reply | typeof NOT_RESIDENT =>
+  const read = (): Reply | typeof CACHE_MISS =>
     machine.reads.run(transactions.read, slot(7), args, 0, Number.POSITIVE_INFINITY, 1, parts);
-  expect(read()).toBe(NOT_RESIDENT);
+  expect(read()).toBe(CACHE_MISS);
   const publishes = ["return redis.call('publish', 'news', 'hello')", "0"].map(latin1Bytes);
   machine.apply(replica.entryOf(specOf("eval"), publishes), { reply: () => undefined });
   let reply = read();
-  while (reply === NOT_RESIDENT) reply = read();
+  while (reply === CACHE_MISS) reply = read();
   machine.reads.commit();
   expect(shown(reply)).toBe("[(nil) (nil) 1]");
   expect(effects.map(({ type }) => type)).toEqual(["publish"]);

@@ -3,13 +3,13 @@ import type { RowNeed } from "../../storage/store/index.ts";
 import {
   type CommandSpec,
   keysOf,
-  NOT_RESIDENT,
+  CACHE_MISS,
   type Reply,
   runCommand,
   slotFor,
   transactions,
 } from "../commands/index.ts";
-import { PLACES } from "./applied.ts";
+import { LSNS_PER_ENTRY } from "./applied.ts";
 import { type CommandState } from "./command-state.ts";
 import { FETCH } from "./internal-commands.ts";
 import { ShardKeyHistory } from "./key-history.ts";
@@ -54,7 +54,7 @@ export class ShardReader implements StateReader {
     slices?: SlicedRead,
     restarts?: Restarts,
     isLinearizable = false,
-  ): Reply | typeof NOT_RESIDENT {
+  ): Reply | typeof CACHE_MISS {
     this.locked = false;
     if (spec === FETCH) return this.#fetch(args[0] as Uint8Array);
     if (restarts === undefined) return this.#run(spec, slot, args, clockMs, workMax, seed, slices, isLinearizable);
@@ -82,7 +82,7 @@ export class ShardReader implements StateReader {
     seed: number,
     slices: SlicedRead | undefined,
     isLinearizable: boolean,
-  ): Reply | typeof NOT_RESIDENT {
+  ): Reply | typeof CACHE_MISS {
     assert(spec.run !== undefined, "a read is a command that runs on a shard");
     const { applied, context, limits, scripts, databases, level } = this.#state;
     context.setClock(applied.logTimeMs, Math.max(applied.logTimeMs, clockMs));
@@ -105,15 +105,15 @@ export class ShardReader implements StateReader {
     if (locks?.mustWait(context.hasSeenExpiry) === true) {
       this.locked = true;
       this.stopped = false;
-      return NOT_RESIDENT;
+      return CACHE_MISS;
     }
-    if (reply !== NOT_RESIDENT) return reply;
+    if (reply !== CACHE_MISS) return reply;
     if (slices?.isStopped === true) slices.end(scripts);
     this.stopped = slices?.isStopped ?? (isShort && context.valuesLeft >= 0 && !context.charge(0));
     return this.stopped ? reply : context.outcomeOfAbort();
   }
 
-  #fetch(bytes: Uint8Array): Reply | typeof NOT_RESIDENT {
+  #fetch(bytes: Uint8Array): Reply | typeof CACHE_MISS {
     const { context, limits, scripts } = this.#state;
     context.begin(limits);
     scripts.begin(true);
@@ -153,4 +153,4 @@ const readsUnknownKeys = ({ hasUndeclaredKeys, derivedKeysIn }: CommandSpec): bo
  * is cheap.
  */
 const isLater = (version: number, since: number, applied: Index): boolean =>
-  version >= since || (version * PLACES >= since - (since % PLACES) && version <= applied);
+  version >= since || (version * LSNS_PER_ENTRY >= since - (since % LSNS_PER_ENTRY) && version <= applied);

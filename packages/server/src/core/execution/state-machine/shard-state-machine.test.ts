@@ -21,7 +21,7 @@ import { ShardStateMachine } from "./shard-state-machine.ts";
 const SLOT = slot(7);
 const SET = commandByName(utf8Bytes("set")) as CommandSpec;
 
-/** A shard's rows, all resident, and the entries that are applied to them. */
+/** A shard's rows, all cached, and the entries that are applied to them. */
 class World {
   readonly rows: Map<string, Row> = new Map();
   readonly keyspace: KeyspaceStatistics = new KeyspaceStatistics();

@@ -10,9 +10,9 @@ import {
 import type { Env } from "../../env/index.ts";
 import type { Entry } from "../../raft/index.ts";
 import type { FoundKey, Keyspace, RowNeed } from "../../storage/store/index.ts";
-import { type CommandSpec, NOT_RESIDENT, type Reply } from "../commands/index.ts";
+import { type CommandSpec, CACHE_MISS, type Reply } from "../commands/index.ts";
 import { type ScriptDependencies, ScriptTexts, ShardScripts, StoredLibraries } from "../scripting/index.ts";
-import { AppliedState, PLACES } from "./applied.ts";
+import { AppliedState, LSNS_PER_ENTRY } from "./applied.ts";
 import { type ChangeObserver, NO_WRITER, type WriterId } from "./change-observer.ts";
 import type { SnapshotStep } from "./cluster-snapshot-format.ts";
 import { COMMAND_LIMITS } from "./command-limits.ts";
@@ -22,7 +22,7 @@ import { KeyCounts } from "./counts.ts";
 import { Databases } from "./databases.ts";
 import { type CommandView, EntryDecoder } from "./entry.ts";
 import type { CommandGuard, JobReplica, JobServices, LeaderJob, OperationHandler, ShardFeature } from "./feature.ts";
-import { ChainFeature } from "./features/chains.ts";
+import { PipelineOrderFeature } from "./features/pipelines.ts";
 import { ClusterSnapshotFeature } from "./features/cluster-snapshots.ts";
 import { databaseFeature } from "./features/databases.ts";
 import { DecisionFeature, type Decisions } from "./features/decisions.ts";
@@ -92,7 +92,7 @@ function featuresOf(state: CommandState, limits: ShardLimits): Features {
   const functions: ShardFeature = { operations: {}, save: ({ put, remove }) => libraries.writeChanges(put, remove) };
   const all = [
     sessions,
-    new ChainFeature(state, limits.brokenChainsMax),
+    new PipelineOrderFeature(state, limits.escalatedPipelinesMax),
     formatLevelFeature(state, state.level),
     databaseFeature(state),
     expiryFeature(state),
@@ -306,7 +306,7 @@ export class ShardStateMachine implements StateMachine {
       if (decoder.command.opcode === Opcode.runStaged) staging.resolve(decoder.command);
       if (context.reports.observer !== undefined) context.reports.writer = this.#nextWriter(replies);
       const reply = this.#attempt(decoder.command, entry);
-      if (reply === NOT_RESIDENT) {
+      if (reply === CACHE_MISS) {
         if (runner.transactions.isSuspended) return NO_ROWS;
         this.keysNeeded = context.keysNeeded;
         return prefetcher.addFollowing(decoder, context.missing);
@@ -331,10 +331,10 @@ export class ShardStateMachine implements StateMachine {
   }
 
   /** Runs a command. If it was aborted for missing rows before, this run may read them with blocking reads. */
-  #attempt(command: CommandView, entry: Entry): Reply | typeof NOT_RESIDENT {
+  #attempt(command: CommandView, entry: Entry): Reply | typeof CACHE_MISS {
     const reply =
       this.#restarts === undefined ? this.#runGuarded(command, entry) : this.#rerun(command, entry, this.#restarts);
-    if (reply !== NOT_RESIDENT) this.#restarts = undefined;
+    if (reply !== CACHE_MISS) this.#restarts = undefined;
     else if (!this.#runner.transactions.isSuspended) {
       this.#restarts ??= this.#state.newRestarts();
       this.#restarts.aborted(this.#state.context);
@@ -342,7 +342,7 @@ export class ShardStateMachine implements StateMachine {
     return reply;
   }
 
-  #rerun(command: CommandView, entry: Entry, restarts: Restarts): Reply | typeof NOT_RESIDENT {
+  #rerun(command: CommandView, entry: Entry, restarts: Restarts): Reply | typeof CACHE_MISS {
     const { keyspace, context } = this.#state;
     if (!this.#runner.transactions.isSuspended) restarts.beginRun();
     keyspace.waitForRows?.(restarts.waitIn(context));
@@ -353,25 +353,25 @@ export class ShardStateMachine implements StateMachine {
     }
   }
 
-  #runGuarded(command: CommandView, entry: Entry): Reply | typeof NOT_RESIDENT {
+  #runGuarded(command: CommandView, entry: Entry): Reply | typeof CACHE_MISS {
     const guards = this.#guards;
     let passed = 0;
-    let reply: Reply | typeof NOT_RESIDENT | undefined;
+    let reply: Reply | typeof CACHE_MISS | undefined;
     for (; passed < guards.length; passed += 1) {
       reply = (guards[passed] as CommandGuard).before(command);
       if (reply !== undefined) break;
     }
     reply ??= this.#run(command, entry);
-    if (reply === NOT_RESIDENT) return reply;
+    if (reply === CACHE_MISS) return reply;
     for (passed -= 1; passed >= 0; passed -= 1) (guards[passed] as CommandGuard).after(command, reply);
     return reply;
   }
 
-  #run(command: CommandView, entry: Entry): Reply | typeof NOT_RESIDENT {
+  #run(command: CommandView, entry: Entry): Reply | typeof CACHE_MISS {
     const position = this.applied.commandsApplied;
     this.#runner.workBytes += APPLY_COMMAND_BYTES;
     const operation = this.#features.operationOf(command.opcode);
-    if (operation !== undefined) return operation(command, entry.index * PLACES + position);
+    if (operation !== undefined) return operation(command, entry.index * LSNS_PER_ENTRY + position);
     return this.#runner.run(this.#specOf(command.opcode, entry), command, entry.index, position);
   }
 

@@ -47,16 +47,16 @@ class Model {
 }
 
 /** From 64 KiB on a value that was appended to has room behind it; from 8 KiB on it has a buffer of its own. */
-const place = fc.constantFrom(0, 1_000, 66_000, 70_001, 90_000);
+const lsn = fc.constantFrom(0, 1_000, 66_000, 70_001, 90_000);
 const part = fc.constantFrom("x", "yz", "w".repeat(1_100), "v".repeat(9_000), "u".repeat(66_000));
 const key = fc.constantFrom(...KEYS);
 const command: fc.Arbitrary<string> = fc.oneof(
   { weight: 4, arbitrary: fc.tuple(key, part).map(([k, bytes]) => `append ${k} ${bytes}`) },
-  { weight: 4, arbitrary: fc.tuple(key, place, part).map(([k, at, bytes]) => `setrange ${k} ${at} ${bytes}`) },
-  { weight: 2, arbitrary: fc.tuple(key, place).map(([k, at]) => `bitfield ${k} set u8 ${at * 8} 113`) },
+  { weight: 4, arbitrary: fc.tuple(key, lsn, part).map(([k, at, bytes]) => `setrange ${k} ${at} ${bytes}`) },
+  { weight: 2, arbitrary: fc.tuple(key, lsn).map(([k, at]) => `bitfield ${k} set u8 ${at * 8} 113`) },
   { weight: 2, arbitrary: fc.constantFrom("copy a b replace", "copy b a replace") },
   { weight: 2, arbitrary: key.map((k) => `get ${k}`) },
-  { weight: 2, arbitrary: fc.tuple(key, place).map(([k, to]) => `getrange ${k} 0 ${to}`) },
+  { weight: 2, arbitrary: fc.tuple(key, lsn).map(([k, to]) => `getrange ${k} 0 ${to}`) },
 );
 const EVENTS = ["nothing", "read", "flush", "crash", "flush and crash"] as const;
 

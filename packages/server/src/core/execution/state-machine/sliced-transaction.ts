@@ -4,7 +4,7 @@ import {
   type CollectionPages,
   type CommandContext,
   type CommandSpec,
-  type NOT_RESIDENT,
+  type CACHE_MISS,
   type Reply,
   type RowChange,
   runCommand,
@@ -31,7 +31,7 @@ export interface SlicedContext extends Omit<CommandContext, "workLeft">, Usage {
   readonly pages: CollectionPages & { numbersTaken: readonly [number, number] };
   slices: SlicedTransaction | undefined;
   /** Whether everything needed to write these rows is in memory. Missing rows are recorded for fetching. */
-  areResident(changes: Iterable<RowChange>): boolean;
+  areCached(changes: Iterable<RowChange>): boolean;
 }
 
 /**
@@ -78,7 +78,7 @@ export abstract class SlicedTransaction implements TransactionSlices {
 
   /** Rows that were in memory in earlier slices may have been evicted since. */
   mayChange(changes: Iterable<RowChange>): boolean {
-    return this.#taken === undefined || (this.context as SlicedContext).areResident(changes);
+    return this.#taken === undefined || (this.context as SlicedContext).areCached(changes);
   }
 
   protected abstract turn(workLeft: number): void;
@@ -152,7 +152,7 @@ export class TransactionSlicer {
     return this.#slices !== undefined;
   }
 
-  run(spec: CommandSpec, slot: Slot, args: readonly Uint8Array[]): Reply | typeof NOT_RESIDENT {
+  run(spec: CommandSpec, slot: Slot, args: readonly Uint8Array[]): Reply | typeof CACHE_MISS {
     const context = this.#context;
     if (this.pause === undefined) return runCommand(spec, context, slot, args);
     const slices = this.#slices ?? new SlicedWrite(this.#clockCheckBytes, this.pause);

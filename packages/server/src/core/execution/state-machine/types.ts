@@ -2,7 +2,7 @@ import type { Level, Paging, Slot } from "../../base/index.ts";
 import type { Entry } from "../../raft/index.ts";
 import type { FoundKey, RowNeed } from "../../storage/store/index.ts";
 import type { LargeReplyLimits } from "../admission/index.ts";
-import type { CommandSpec, NOT_RESIDENT, Reply } from "../commands/index.ts";
+import type { CommandSpec, CACHE_MISS, Reply } from "../commands/index.ts";
 import type { AppliedState } from "./applied.ts";
 import type { ChangeObserver, WriterId } from "./change-observer.ts";
 import type { ClientSessionLimits } from "./client-sessions.ts";
@@ -22,7 +22,7 @@ export interface ShardLimits {
   /** These decide how entries are applied, so they must be the same on all replicas for ever. */
   readonly sessions?: SessionLimits | undefined;
   readonly clientSessions?: ClientSessionLimits | undefined;
-  readonly brokenChainsMax?: number | undefined;
+  readonly escalatedPipelinesMax?: number | undefined;
   readonly command?: CommandLimits | undefined;
   readonly paging?: Paging | undefined;
   /** These also decide how entries are applied. */
@@ -82,7 +82,7 @@ export interface KeyspaceView {
 export interface StateReader {
   /**
    * Runs a read. Keys that have expired by log time or by `clockMs` are not seen. `seed` chooses random elements, and
-   * must be the same for every attempt. The result is NOT_RESIDENT if rows are `missing`, or if the read was `stopped`
+   * must be the same for every attempt. The result is CACHE_MISS if rows are `missing`, or if the read was `stopped`
    * or `locked`.
    */
   run(
@@ -95,7 +95,7 @@ export interface StateReader {
     slices?: SlicedRead,
     restarts?: Restarts,
     isLinearizable?: boolean,
-  ): Reply | typeof NOT_RESIDENT;
+  ): Reply | typeof CACHE_MISS;
   /**
    * The last read was linearizable and has met keys that `heldBatch` has locked. It must run again when that has
    * finished.
@@ -117,7 +117,7 @@ export interface StateReader {
    * effects.
    */
   commit(): void;
-  /** Whether the read's reply may have changed since `applied.place` had the value `since`. */
+  /** Whether the read's reply may have changed since `applied.lsn` had the value `since`. */
   changedSince(spec: CommandSpec, slot: Slot, args: readonly Uint8Array[], since: number): boolean;
   /** Prefetches into the CPU cache the keys of up to PREFETCH_KEYS_MAX reads, starting at index `from`. */
   warmCpuCache?(reads: readonly Read[], from: number): void;

@@ -84,7 +84,7 @@ test("level 2 gives and compares the versions that release 0.2.0 does", () => {
   expect(isAborted()).toBe(false);
 });
 
-test("the place since which a key is absent changes only if the key may have existed", () => {
+test("the LSN since which a key is absent changes only if the key may have existed", () => {
   const shard = new Shard();
   const since = (): number | undefined => shard.replica.watch("k")[2];
   shard.passTime(1);

@@ -249,16 +249,16 @@ export class Replica implements RaftEvents {
     this.#observer.send(this, message);
   }
 
-  onProposed(_group: GroupId, proposalId: number, at: Term, place: Index): void {
-    this.#observer.note(this, `proposal ${proposalId} at ${place} (term ${at})`);
+  onProposed(_group: GroupId, proposalId: number, at: Term, position: Index): void {
+    this.#observer.note(this, `proposal ${proposalId} at ${position} (term ${at})`);
   }
 
   onDropped(_group: GroupId, proposalId: number, reason: DropReason): void {
     this.#observer.note(this, `proposal ${proposalId} dropped: ${REASONS[reason]}`);
   }
 
-  onReadReady(_group: GroupId, context: number, place: Index): void {
-    this.#observer.note(this, `read ${context} at ${place}`);
+  onReadReady(_group: GroupId, context: number, position: Index): void {
+    this.#observer.note(this, `read ${context} at ${position}`);
   }
 
   onReadDropped(_group: GroupId, context: number, reason: DropReason): void {

@@ -3,7 +3,7 @@ import { concatBytes, latin1Bytes } from "../../base/index.ts";
 import { Version } from "../format.ts";
 import { ListpackWriter } from "../listpack.ts";
 import { RdbOutput } from "../output.ts";
-import { sealPayload } from "../payload.ts";
+import { appendTrailer } from "../payload.ts";
 
 /** Joins single bytes, texts and arrays. */
 export const bytesFrom = (...parts: readonly (number | string | Uint8Array)[]): Uint8Array =>
@@ -31,10 +31,10 @@ export function listpack(...elements: readonly (string | number)[]): Uint8Array 
 }
 
 /** Gives any body the footer of a valid payload. */
-export function sealed(body: Uint8Array, version: number = Version.redisNewest): Uint8Array {
+export function withTrailer(body: Uint8Array, version: number = Version.redisNewest): Uint8Array {
   const out = new RdbOutput();
   out.bytes(body);
-  return sealPayload(out, version);
+  return appendTrailer(out, version);
 }
 
 /** Bytes that begin lengths, special encodings and ends are more likely to lead somewhere. */

@@ -26,7 +26,7 @@ import {
   encodeDatabase,
   encodeReply,
   encodeSequence,
-  NO_CHAIN,
+  NO_PIPELINE,
   NO_SESSION,
   slotField,
   type WriterId,
@@ -46,8 +46,8 @@ export interface Forward {
   readonly args: readonly Uint8Array[];
   /** Requests that the reply include the commands that scripts call, for MONITOR. */
   readonly traced?: boolean | undefined;
-  /** See `Request.chain`. */
-  readonly chain?: number | undefined;
+  /** See `Request.pipelineId`. */
+  readonly pipelineId?: number | undefined;
   readonly writer?: WriterId | undefined;
   /** See `Request.confirmation`. */
   readonly confirmation?: { readonly replica: ReplicaId; readonly term: Term } | undefined;
@@ -100,7 +100,7 @@ const written = (out: ByteWriter): Uint8Array => (out === short ? smallCopy(out.
 
 /** The bits of the optional flags byte at the end of a forwarded command. */
 const FORWARD_TRACED = 1;
-const FORWARD_CHAINED = 2;
+const FORWARD_HAS_PIPELINE_ID = 2;
 const FORWARD_CONFIRMED = 4;
 const FORWARD_WRITER = 8;
 
@@ -108,7 +108,7 @@ const FORWARD_WRITER = 8;
 const FORWARD_OVERHEAD_BYTES = 72;
 
 export function encodeForward(forward: Forward): Uint8Array {
-  const { chain = NO_CHAIN, confirmation, writer } = forward;
+  const { pipelineId = NO_PIPELINE, confirmation, writer } = forward;
   const overheadBytes = FORWARD_OVERHEAD_BYTES + (writer?.length ?? 0);
   const out = writerFor(forward.args.reduce((bytes, { length }) => bytes + 4 + length, overheadBytes));
   out.u8(MessageTag.forward);
@@ -124,11 +124,11 @@ export function encodeForward(forward: Forward): Uint8Array {
   encodeDatabase(out, forward.slot);
   // Older versions do not read this far.
   let flags = forward.traced === true ? FORWARD_TRACED : 0;
-  if (chain !== NO_CHAIN) flags |= FORWARD_CHAINED;
+  if (pipelineId !== NO_PIPELINE) flags |= FORWARD_HAS_PIPELINE_ID;
   if (confirmation !== undefined) flags |= FORWARD_CONFIRMED;
   if (writer !== undefined) flags |= FORWARD_WRITER;
   if (flags !== 0) out.u8(flags);
-  if (chain !== NO_CHAIN) out.u32(chain);
+  if (pipelineId !== NO_PIPELINE) out.u32(pipelineId);
   if (confirmation !== undefined) {
     out.u64(confirmation.replica);
     out.u64(confirmation.term);
@@ -157,11 +157,11 @@ export function decodeForward(input: ByteReader): Forward {
   const slot = decodeDatabase(input, field);
   const flags = input.remaining > 0 ? input.u8() : 0;
   const traced = (flags & FORWARD_TRACED) === 0 ? undefined : true;
-  const chain = (flags & FORWARD_CHAINED) === 0 ? undefined : input.u32();
+  const pipelineId = (flags & FORWARD_HAS_PIPELINE_ID) === 0 ? undefined : input.u32();
   const confirmation =
     (flags & FORWARD_CONFIRMED) === 0 ? undefined : { replica: replicaId(input.u64()), term: toTerm(input.u64()) };
   const writer = (flags & FORWARD_WRITER) === 0 ? undefined : latin1(input.block());
-  return { id, group, opcode, slot, origin, client, args, traced, chain, confirmation, writer };
+  return { id, group, opcode, slot, origin, client, args, traced, pipelineId, confirmation, writer };
 }
 
 export function encodeForwardReply(message: ForwardReply): Uint8Array {

@@ -177,13 +177,13 @@ test("arbitrary bytes decode to a Pub/Sub message within the limits or are rejec
   expect(read).toBeGreaterThan(100);
 });
 
-test("a forwarded write carries its chain after the fields that older versions read", () => {
+test("a forwarded write carries its pipeline id after the fields that older versions read", () => {
   const origin = { session: 9, sequence: 2, ackedBelow: 1, isFromClient: false };
   const plain: Forward = { id: 1, group: groupId(2), opcode: 2, slot: slot(3), origin, args: [utf8Bytes("k")] };
   for (const traced of [undefined, true]) {
-    const chained = { ...plain, traced, chain: 0x3fff_ffff };
-    expect(received(encodeForward(chained), decodeForward)).toEqual(chained);
-    const rest = encodeForward(chained).subarray(encodeForward(plain).length);
+    const withId = { ...plain, traced, pipelineId: 0x3fff_ffff };
+    expect(received(encodeForward(withId), decodeForward)).toEqual(withId);
+    const rest = encodeForward(withId).subarray(encodeForward(plain).length);
     expect([...rest]).toEqual([traced ? 3 : 2, 0xff, 0xff, 0xff, 0x3f]);
   }
 });

@@ -148,9 +148,9 @@ export class BatchBuilder {
   #cost = 0;
   /** The arrival time of the open batch's first request. */
   #arrivedMs = 0;
-  #sealed: EntryBatch[] = [];
-  #sealedBytes = 0;
-  #sealedCommands = 0;
+  #finished: EntryBatch[] = [];
+  #finishedBytes = 0;
+  #finishedCommands = 0;
   #cumulativeBytes = 0;
 
   constructor(estimateCost: CostEstimator, costMax: number = ENTRY_COST_MAX) {
@@ -159,15 +159,15 @@ export class BatchBuilder {
   }
 
   get empty(): boolean {
-    return this.#requests.length === 0 && this.#sealed.length === 0;
+    return this.#requests.length === 0 && this.#finished.length === 0;
   }
 
   get commands(): number {
-    return this.#sealedCommands + this.#requests.length;
+    return this.#finishedCommands + this.#requests.length;
   }
 
   get bytes(): number {
-    return this.#sealedBytes + this.#encoder.bytes + this.#growth;
+    return this.#finishedBytes + this.#encoder.bytes + this.#growth;
   }
 
   /** The sum of `EntryBatch.bytes` over all writes so far, including those that were never applied. */
@@ -177,34 +177,34 @@ export class BatchBuilder {
 
   add(request: Request, args: readonly Uint8Array[], clocks: Clocks, level: Level): void {
     const cost = this.#estimateCost(request, args, level);
-    if (this.#cost + cost > this.#costMax && this.#requests.length > 0) this.#seal(logTimeOf(clocks));
+    if (this.#cost + cost > this.#costMax && this.#requests.length > 0) this.#finishBatch(logTimeOf(clocks));
     this.#cost += cost;
-    const chain = level >= LEVEL_3 ? request.chain : undefined;
-    this.#encoder.add(request.spec.opcode, request.slot, originAt(level, request.origin), args, chain);
+    const pipelineId = level >= LEVEL_3 ? request.pipelineId : undefined;
+    this.#encoder.add(request.spec.opcode, request.slot, originAt(level, request.origin), args, pipelineId);
     if (this.#requests.length === 0) this.#arrivedMs = clocks.monotonicMs();
     this.#requests.push(request);
     this.#growth += growthOf(request.spec, args, level);
     if (this.#encoder.bytes + this.#growth >= ENTRY_BYTES_TARGET || this.#requests.length >= ENTRY_COMMANDS_MAX) {
-      this.#seal(logTimeOf(clocks));
+      this.#finishBatch(logTimeOf(clocks));
     }
   }
 
   /** Removes and returns all batches, in order. */
   take(logTimeMs: number): EntryBatch[] {
-    if (this.#requests.length > 0) this.#seal(logTimeMs);
-    const batches = this.#sealed;
-    this.#sealed = [];
-    this.#sealedBytes = 0;
-    this.#sealedCommands = 0;
+    if (this.#requests.length > 0) this.#finishBatch(logTimeMs);
+    const batches = this.#finished;
+    this.#finished = [];
+    this.#finishedBytes = 0;
+    this.#finishedCommands = 0;
     return batches;
   }
 
   /** Removes and returns the oldest batch. The builder must not be empty. */
   takeFirst(logTimeMs: number): EntryBatch {
-    if (this.#sealed.length === 0) this.#seal(logTimeMs);
-    const batch = this.#sealed.shift() as EntryBatch;
-    this.#sealedBytes -= batch.bytes;
-    this.#sealedCommands -= batch.requests.length;
+    if (this.#finished.length === 0) this.#finishBatch(logTimeMs);
+    const batch = this.#finished.shift() as EntryBatch;
+    this.#finishedBytes -= batch.bytes;
+    this.#finishedCommands -= batch.requests.length;
     return batch;
   }
 
@@ -214,12 +214,12 @@ export class BatchBuilder {
    */
   takeOlder(arrivedBeforeMs: number): EntryBatch[] {
     const older: EntryBatch[] = [];
-    while (!this.empty && (this.#sealed[0]?.arrivedMs ?? this.#arrivedMs) < arrivedBeforeMs)
+    while (!this.empty && (this.#finished[0]?.arrivedMs ?? this.#arrivedMs) < arrivedBeforeMs)
       older.push(this.takeFirst(0));
     return older;
   }
 
-  #seal(logTimeMs: number): void {
+  #finishBatch(logTimeMs: number): void {
     const data = this.#encoder.finish(logTimeMs);
     const batch = new EntryBatch(data, this.#requests, {
       growth: this.#growth,
@@ -227,12 +227,12 @@ export class BatchBuilder {
       cumulativeBytesBefore: this.#cumulativeBytes,
       arrivedMs: this.#arrivedMs,
     });
-    this.#sealed.push(batch);
-    this.#sealedBytes += batch.bytes;
+    this.#finished.push(batch);
+    this.#finishedBytes += batch.bytes;
     this.#cumulativeBytes = batch.cumulativeBytes;
     this.#growth = 0;
     this.#cost = 0;
-    this.#sealedCommands += this.#requests.length;
+    this.#finishedCommands += this.#requests.length;
     this.#requests = [];
   }
 }

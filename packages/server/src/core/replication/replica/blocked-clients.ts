@@ -5,7 +5,7 @@ import {
   commandByName,
   entriesReady,
   integer,
-  NOT_RESIDENT,
+  CACHE_MISS,
   needsCoordinator,
   type Reply,
   servesAllWaiters,
@@ -265,7 +265,7 @@ export class BlockedClients implements KeyWatch {
     const reply = this.#stateMachine().reads.run(spec, slot, args, 0, Number.POSITIVE_INFINITY, 0);
     const isShared = mark === undefined || !servesAllWaiters(mark);
     // A value that is not in memory may have elements. The woken client finds out.
-    if (reply === NOT_RESIDENT) return isShared ? 1 : FOR_ALL;
+    if (reply === CACHE_MISS) return isShared ? 1 : FOR_ALL;
     if (reply.type === "integer") return Number(reply.value);
     // The key has moved. Its clients try their commands again, and then wait at the new owner.
     if (needsCoordinator(reply)) return FOR_ALL;

@@ -46,7 +46,7 @@ test("a full page of keys ends between slots, so the leader keeps no cursor", ()
     const page = replica.page(at, { keysMax: 10 });
     pages.push(page.examined);
     if (page.next === undefined) break;
-    expect(page.next.place).toBe(0);
+    expect(page.next.cursorId).toBe(0);
     at = page.next.slot;
   }
   expect(pages.reduce((sum, count) => sum + count)).toBe(1_000);
@@ -60,7 +60,7 @@ test("a small slot is returned whole, and a large one in pages with a continuati
   const page = replica.page(0, { keysMax: 7 });
   expect(page.texts).toEqual(numbered(7, tagged));
   expect(page.next).toMatchObject({ slot: TAGGED_SLOT });
-  expect(replica.page(TAGGED_SLOT, { place: page.next?.place as number, keysMax: 7 }).texts).toEqual(
+  expect(replica.page(TAGGED_SLOT, { cursorId: page.next?.cursorId as number, keysMax: 7 }).texts).toEqual(
     numbered(14, tagged).slice(7),
   );
 });
@@ -68,22 +68,22 @@ test("a small slot is returned whole, and a large one in pages with a continuati
 test("an unknown continuation number, or one of another slot, restarts the slot; surplus numbers are evicted", () => {
   const { replica } = filled(...numbered(500, tagged), ...numbered(500, (n) => `{b}${n}`));
   const first = replica.page(TAGGED_SLOT, { keysMax: 5 });
-  const place = first.next?.place as number;
+  const cursorId = first.next?.cursorId as number;
   const stranger = new ShardReplica(2);
-  expect(stranger.page(TAGGED_SLOT, { place }).texts).toEqual([]);
-  expect(replica.page(TAGGED_SLOT, { place: place + 1, keysMax: 5 }).texts).toEqual(first.texts);
+  expect(stranger.page(TAGGED_SLOT, { cursorId }).texts).toEqual([]);
+  expect(replica.page(TAGGED_SLOT, { cursorId: cursorId + 1, keysMax: 5 }).texts).toEqual(first.texts);
   for (let n = 0; n < SCAN_CURSORS_MAX; n += 1) replica.page(TAGGED_SLOT, { keysMax: 1 });
-  expect(replica.page(TAGGED_SLOT, { place, keysMax: 5 }).texts).toEqual(first.texts);
+  expect(replica.page(TAGGED_SLOT, { cursorId, keysMax: 5 }).texts).toEqual(first.texts);
 });
 
 test("a slow scan completes beside fast ones, because each keeps its current and previous position", () => {
   const { replica } = filled(...numbered(300, tagged));
   const slow: string[] = [];
   let at = 0;
-  const step = (place: number): number => {
-    const page = replica.page(TAGGED_SLOT, { place, keysMax: 100 });
+  const step = (cursorId: number): number => {
+    const page = replica.page(TAGGED_SLOT, { cursorId, keysMax: 100 });
     slow.push(...page.texts);
-    return page.next?.place ?? 0;
+    return page.next?.cursorId ?? 0;
   };
   for (let reads = 0; reads < 3; reads += 1) {
     const last = at;
@@ -91,8 +91,8 @@ test("a slow scan completes beside fast ones, because each keeps its current and
     // The answer was lost: asked again, it goes on from where it did.
     slow.splice(-100);
     at = step(last);
-    for (let quick = 0, place = 0; quick < SCAN_CURSORS_MAX; quick += 1) {
-      place = replica.page(TAGGED_SLOT, { place, keysMax: 1 }).next?.place ?? 0;
+    for (let quick = 0, cursorId = 0; quick < SCAN_CURSORS_MAX; quick += 1) {
+      cursorId = replica.page(TAGGED_SLOT, { cursorId, keysMax: 1 }).next?.cursorId ?? 0;
     }
   }
   expect(slow).toEqual(numbered(300, tagged));
@@ -105,7 +105,7 @@ test("an expensive pattern ends the page early, and the next page continues", ()
   const page = replica.page(TAGGED_SLOT, { keysMax: 400, pattern });
   expect(page.examined).toBeLessThan(10);
   expect(page.examined * 900 * 400).toBeGreaterThan(MATCH_STEPS_MAX / 2);
-  expect(page.next?.place).toBeGreaterThan(0);
+  expect(page.next?.cursorId).toBeGreaterThan(0);
 });
 
 test("keys that expired by log time are omitted; if only by the clock, the read waits for log time", () => {
@@ -117,7 +117,7 @@ test("keys that expired by log time are omitted; if only by the clock, the read 
   const early = replica.read(
     KEY_PAGE,
     0,
-    encodeKeyPageRequest({ place: 0, toSlot: slot(16383), keysMax: 9, pattern: undefined }),
+    encodeKeyPageRequest({ cursorId: 0, toSlot: slot(16383), keysMax: 9, pattern: undefined }),
   );
   expect(early.undecided).toBe(true);
   log.logTimeMs = 1_500;
@@ -163,10 +163,10 @@ test("a scan terminates and returns every key that exists throughout, despite wr
       const replicas = [replica, new ShardReplica(2)];
       let leader = 0;
       const seen = new Set<string>();
-      let at: { slot: number; place: number } | undefined = { slot: 0, place: 0 };
+      let at: { slot: number; cursorId: number } | undefined = { slot: 0, cursorId: 0 };
       const page = (): void => {
         if (at === undefined) return;
-        const found = (replicas[leader] as ShardReplica).page(at.slot, { place: at.place, keysMax });
+        const found = (replicas[leader] as ShardReplica).page(at.slot, { cursorId: at.cursorId, keysMax });
         for (const key of found.texts) seen.add(key);
         at = found.next;
       };
@@ -224,11 +224,11 @@ test("pages and counts end before slots that have moved, and a read that starts 
   // These keys are in the slots 3300, 7365 and 15495.
   const { replica } = filled("b", "c", "a");
   replica.stateMachine.slotSource.ownership.release({ from: 7_000, to: 7_999 });
-  expect(replica.page(0)).toMatchObject({ texts: ["b"], next: { slot: 7_000, place: 0 } });
+  expect(replica.page(0)).toMatchObject({ texts: ["b"], next: { slot: 7_000, cursorId: 0 } });
   expect(replica.page(8_000)).toMatchObject({ texts: ["a"], next: undefined });
   const count = (from: number): Reply => replica.read(SLOT_KEYS, from, [encodeLastSlot(16_383)]).reply;
   expect([count(0), count(8_000)].map(shown)).toEqual(["[1 7000]", "[1 16384]"]);
-  const page = encodeKeyPageRequest({ place: 0, toSlot: slot(16_383), keysMax: 10, pattern: undefined });
+  const page = encodeKeyPageRequest({ cursorId: 0, toSlot: slot(16_383), keysMax: 10, pattern: undefined });
   const refused = [count(7_000), replica.read(SLOT_KEYS, 7_365).reply, replica.read(KEY_PAGE, 7_000, page).reply];
   expect(refused.map(needsCoordinator)).toEqual([true, true, true]);
 });

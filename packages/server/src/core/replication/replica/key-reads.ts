@@ -75,7 +75,7 @@ type Done = (reply: Reply, undecided: boolean) => void;
 export class KeyReads {
   readonly #node: NodeServices;
   readonly #replica: ReadReplica;
-  readonly #places: ScanCursors;
+  readonly #cursors: ScanCursors;
   readonly waits: BlockedClients;
   readonly exports: SlotExports;
 
@@ -83,7 +83,7 @@ export class KeyReads {
     this.#node = node;
     this.#replica = replica;
     this.exports = new SlotExports(node, replica);
-    this.#places = new ScanCursors(node.env);
+    this.#cursors = new ScanCursors(node.env);
     this.waits = new BlockedClients(node.env, () => replica.stateMachine);
   }
 
@@ -139,12 +139,12 @@ export class KeyReads {
   #page(database: number, slot: Slot, args: readonly Uint8Array[], now: Now, done: Done): void {
     const request = decodeKeyPageRequest(args);
     assert(request !== undefined, "the arguments of a read were checked when it was admitted");
-    const after = this.#placeOf(slot, request.place);
+    const after = this.#cursorOf(slot, request.cursorId);
     const keyspace = this.#keysOf(database);
     const toSlot = this.#ownedUpTo(slot, request.toSlot);
     if (toSlot === undefined) return done(NEEDS_COORDINATOR, false);
     // The rest of the range has moved, so the scan continues at its new owner.
-    const rest = toSlot < request.toSlot ? { slot: (toSlot + 1) as Slot, place: 0 } : undefined;
+    const rest = toSlot < request.toSlot ? { slot: (toSlot + 1) as Slot, cursorId: 0 } : undefined;
     if (keyspace === undefined) return done(encodeKeyPageReply({ keys: [], examined: 0, next: rest }), false);
     const slotsVersion = this.#slotsVersion;
     // A small slot is returned whole, so the page must have room for all its keys.
@@ -154,9 +154,9 @@ export class KeyReads {
       // A snapshot was installed before the page was read, or slots have moved, whose rows may be gone.
       if (page === undefined || slotsVersion !== this.#slotsVersion) return this.#page(database, slot, args, now, done);
       const { keys, examined, next, undecided } = this.#take(database, page, after, request, now);
-      const place = next?.key === undefined ? 0 : this.#places.add(next, request.place);
+      const cursorId = next?.key === undefined ? 0 : this.#cursors.add(next, request.cursorId);
       done(
-        encodeKeyPageReply({ keys, examined, next: next === undefined ? rest : { slot: next.slot, place } }),
+        encodeKeyPageReply({ keys, examined, next: next === undefined ? rest : { slot: next.slot, cursorId } }),
         undecided,
       );
     });
@@ -168,10 +168,10 @@ export class KeyReads {
   }
 
   /** An unknown cursor restarts its slot. Keys may then be returned twice, but none is skipped. */
-  #placeOf(slot: Slot, number: number): KeyCursor {
-    const place = number === 0 ? undefined : this.#places.at(number);
-    if (number !== 0 && place?.slot !== slot) mark("replica: key scan restarts its slot");
-    return place?.slot === slot ? place : { slot, key: undefined };
+  #cursorOf(slot: Slot, number: number): KeyCursor {
+    const cursor = number === 0 ? undefined : this.#cursors.at(number);
+    if (number !== 0 && cursor?.slot !== slot) mark("replica: key scan restarts its slot");
+    return cursor?.slot === slot ? cursor : { slot, key: undefined };
   }
 
   #isSmall(database: number, slot: Slot): boolean {

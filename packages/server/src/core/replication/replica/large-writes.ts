@@ -87,7 +87,7 @@ export class LargeWrites {
       return new EntryBatch(encoder.finish(logTimeMs), [], totals, write);
     }
     this.#removeFirst(1);
-    encoder.add(Opcode.runStaged, request.slot, originAt(LEVEL_3, request.origin), [splitter.id], request.chain);
+    encoder.add(Opcode.runStaged, request.slot, originAt(LEVEL_3, request.origin), [splitter.id], request.pipelineId);
     const arrivedMs = nowMs + this.#limits.extraMs;
     return new EntryBatch(encoder.finish(logTimeMs), [request], { ...totals, cost: ENTRY_COST_MAX, arrivedMs }, write);
   }

@@ -1,6 +1,6 @@
 import { CONNECTION_OUTPUT_BYTES_MAX, type GroupId, mark, REQUEST_MS_MAX, type Slot, slot } from "../../base/index.ts";
 import type { ScheduledWork } from "../../execution/admission/index.ts";
-import { errorReply, NOT_RESIDENT, REPLY_MEMORY_FULL, type Reply, replyBytes } from "../../execution/commands/index.ts";
+import { errorReply, CACHE_MISS, REPLY_MEMORY_FULL, type Reply, replyBytes } from "../../execution/commands/index.ts";
 import {
   type HeldBatch,
   isClientCommand,
@@ -50,7 +50,7 @@ class PendingRead implements ScheduledWork {
   readonly read: Rerouted;
   readonly stale: boolean;
   /**
-   * The applied place, that is, the log position of the next command to apply, when the read first had to wait. From
+   * The LSN of the next command to apply, when the read first had to wait. From
    * then on, later requests could overtake it.
    */
   since: number | undefined = undefined;
@@ -61,11 +61,11 @@ class PendingRead implements ScheduledWork {
   batch: HeldBatch | undefined = undefined;
   restarts: Restarts | undefined = undefined;
   /**
-   * The progress of a transaction that runs in time slices, and the applied place at which all its replies so far were
+   * The progress of a transaction that runs in time slices, and the applied LSN at which all its replies so far were
    * right.
    */
   slices: SlicedRead | undefined = undefined;
-  partsPlace = 0;
+  partsLsn = 0;
   partsBegun = 0;
   /**
    * Since when the read has been waiting for reply memory. It is set if the read is known or likely to have a large
@@ -121,7 +121,7 @@ export class ReadServer {
   #waiting = 0;
   /** Together with the time, this gives each read its seed. */
   #seed = 0;
-  /** The applied place of the last snapshot that was installed. */
+  /** The applied LSN of the last snapshot that was installed. */
   #replacedAt = 0;
 
   constructor(node: NodeServices, replica: ServingReplica, writer: Writer) {
@@ -202,7 +202,7 @@ export class ReadServer {
   #postpone(serving: PendingRead): void {
     const { request } = release(serving);
     const { needsMemorySinceMs } = serving;
-    if (needsMemorySinceMs !== undefined) this.#node.admission.replies.keepPlace(request.client, needsMemorySinceMs);
+    if (needsMemorySinceMs !== undefined) this.#node.admission.replies.keepQueuePosition(request.client, needsMemorySinceMs);
     request.postpone?.(POSTPONED_READ_BYTES);
   }
 
@@ -220,7 +220,7 @@ export class ReadServer {
 
   /** A snapshot has replaced the state. Reads in flight continue on the new one. */
   stateReplaced(): void {
-    this.#replacedAt = this.#replica.stateMachine.applied.place;
+    this.#replacedAt = this.#replica.stateMachine.applied.lsn;
   }
 
   /** Takes back the reads that need a leader, because this replica no longer leads. */
@@ -284,9 +284,9 @@ export class ReadServer {
       !stale,
     );
     if (stateMachine.reads.locked) return false;
-    if (reply === NOT_RESIDENT ? stateMachine.reads.stopped : stateMachine.reads.undecided && !stale) return false;
+    if (reply === CACHE_MISS ? stateMachine.reads.stopped : stateMachine.reads.undecided && !stale) return false;
     admission.foregroundLoad.reads += 1;
-    if (reply === NOT_RESIDENT) this.#fetch(new PendingRead(this, read, stale, seed));
+    if (reply === CACHE_MISS) this.#fetch(new PendingRead(this, read, stale, seed));
     else {
       stateMachine.reads.commit();
       if (!stale) this.#node.slotLoad.countReply(request, reply);
@@ -337,22 +337,22 @@ export class ReadServer {
       serving.restarts,
       !serving.stale,
     );
-    const isStopped = reply === NOT_RESIDENT && stateMachine.reads.stopped;
-    if (isFull && (isStopped ? allowed < workMax : reply !== NOT_RESIDENT && replyBytes(reply) > largeBytes)) {
+    const isStopped = reply === CACHE_MISS && stateMachine.reads.stopped;
+    if (isFull && (isStopped ? allowed < workMax : reply !== CACHE_MISS && replyBytes(reply) > largeBytes)) {
       return this.#waitForMemory(serving);
     }
     if (isStopped) return false;
     serving.slices = undefined;
     if (stateMachine.reads.locked) {
       this.#waitForBatch(serving);
-    } else if (reply === NOT_RESIDENT) {
+    } else if (reply === CACHE_MISS) {
       this.#fetch(serving);
     } else if (stateMachine.reads.undecided && !serving.stale) {
       serving.clockMs = clockMs;
       this.#decide(serving);
     } else {
-      const { place } = stateMachine.applied;
-      const { since = place } = serving;
+      const { lsn } = stateMachine.applied;
+      const { since = lsn } = serving;
       if (this.#changedSince(serving, since)) request.retried?.();
       stateMachine.reads.commit();
       release(serving);
@@ -368,8 +368,8 @@ export class ReadServer {
     const { env, admission } = this.#node;
     const { request, arrivedMs } = release(serving);
     const isLate = request.returnToSender !== undefined && env.monotonicMs() - arrivedMs >= FORWARDED_WAIT_MS;
-    serving.needsMemorySinceMs ??= admission.replies.takePlace(request.client) ?? arrivedMs;
-    serving.since ??= this.#replica.stateMachine.applied.place;
+    serving.needsMemorySinceMs ??= admission.replies.takeQueuePosition(request.client) ?? arrivedMs;
+    serving.since ??= this.#replica.stateMachine.applied.lsn;
     if (admission.replies.isStuck) request.complete(REPLY_MEMORY_FULL);
     else if (isLate) this.#postpone(serving);
     else {
@@ -382,10 +382,10 @@ export class ReadServer {
     return true;
   }
 
-  /** Whether the read may see something else now than it did at the applied place `since`. */
+  /** Whether the read may see something else now than it did at the applied LSN `since`. */
   #changedSince({ read: { request, args } }: PendingRead, since: number): boolean {
     const { stateMachine } = this.#replica;
-    if (stateMachine.applied.place === since) return false;
+    if (stateMachine.applied.lsn === since) return false;
     // A snapshot does not say what happened before it: SWAPDB, for example, changes no row's version.
     return since < this.#replacedAt || stateMachine.reads.changedSince(request.spec, request.slot, args, since);
   }
@@ -394,9 +394,9 @@ export class ReadServer {
   #slicesOf(serving: PendingRead, clockMs: number): SlicedRead | undefined {
     const { stateMachine } = this.#replica;
     if (serving.read.request.spec.commandsIn === undefined) return undefined;
-    const { place } = stateMachine.applied;
-    const since = serving.partsPlace;
-    serving.partsPlace = place;
+    const { lsn } = stateMachine.applied;
+    const since = serving.partsLsn;
+    serving.partsLsn = lsn;
     if (serving.slices !== undefined) {
       if (!this.#changedSince(serving, since)) return serving.slices;
       mark("replica: sliced read restarts");
@@ -417,7 +417,7 @@ export class ReadServer {
   #fetch(serving: PendingRead): void {
     mark("replica: read fetches its rows");
     const { stateMachine, keyspace } = this.#replica;
-    serving.since ??= stateMachine.applied.place;
+    serving.since ??= stateMachine.applied.lsn;
     serving.restarts = stateMachine.reads.noteRestart?.(serving.restarts);
     this.#fetching.add(serving);
     keyspace.fetch(stateMachine.reads.missing, (pins) => {
@@ -453,7 +453,7 @@ export class ReadServer {
     if (!this.#replica.leads) return this.#reroute([release(serving)]);
     mark("replica: read waits for a batch");
     const { applied, heldBatch } = this.#replica.stateMachine;
-    serving.since ??= applied.place;
+    serving.since ??= applied.lsn;
     serving.batch = heldBatch;
     this.#locked.push(serving);
   }
@@ -461,7 +461,7 @@ export class ReadServer {
   #decide(serving: PendingRead): void {
     if (!this.#replica.leads) return this.#reroute([release(serving)]);
     mark("replica: read waits for log time");
-    serving.since ??= this.#replica.stateMachine.applied.place;
+    serving.since ??= this.#replica.stateMachine.applied.lsn;
     this.#undecided.push(serving);
     if (this.#undecided.length > 1) return;
     const reroute = (): void => this.#reroute(this.#takeUndecided());

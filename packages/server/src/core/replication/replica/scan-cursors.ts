@@ -6,7 +6,7 @@ import type { KeyCursor } from "../../storage/store/index.ts";
 export const SCAN_CURSORS_MAX = 4_096;
 
 interface Given {
-  readonly place: KeyCursor;
+  readonly cursor: KeyCursor;
   /** The id of the scan's previous cursor. It is 0 at the start of a slot, or if that cursor is unknown. */
   readonly before: number;
 }
@@ -30,7 +30,7 @@ export class ScanCursors {
   }
 
   at(number: number): KeyCursor | undefined {
-    return this.#given.get(number)?.place;
+    return this.#given.get(number)?.cursor;
   }
 
   /** Returns the id of a new cursor. `before` is the id of the cursor at which this read began. */
@@ -38,7 +38,7 @@ export class ScanCursors {
     const number = this.#next();
     const passed = this.#given.get(before)?.before;
     if (passed !== undefined) this.#given.delete(passed);
-    this.#given.set(number, { place: { slot, key }, before });
+    this.#given.set(number, { cursor: { slot, key }, before });
     if (this.#given.size > SCAN_CURSORS_MAX) {
       for (const oldest of this.#given.keys()) {
         this.#given.delete(oldest);

@@ -45,9 +45,9 @@ export interface Request {
   readonly origin?: CommandOrigin | undefined;
   /**
    * Links the writes of one connection: after a shard has refused one of them, it refuses the later ones too (see
-   * `ChainFeature`). It is undefined or NO_CHAIN for a request without an order.
+   * `PipelineOrderFeature`). It is undefined or NO_PIPELINE for a request without an order.
    */
-  readonly chain?: number | undefined;
+  readonly pipelineId?: number | undefined;
   /** Set for a write whose client is not told of its own changes. */
   readonly writer?: WriterId | undefined;
   /** Identifies the message in which another node has forwarded the request. A node may repeat a message. */

@@ -45,7 +45,7 @@ const admitted = (given: Partial<Forward>): ReturnType<typeof validateForward> =
   validateForward(forward(given), commandByOpcode, () => SHARD);
 
 const SHARD = groupId(1);
-const PAGE = encodeKeyPageRequest({ place: 0, toSlot: slot(9), keysMax: 10, pattern: utf8Bytes("*") });
+const PAGE = encodeKeyPageRequest({ cursorId: 0, toSlot: slot(9), keysMax: 10, pattern: utf8Bytes("*") });
 
 test("what any replica can apply is admitted", () => {
   expect(admitted({})).toBe(SET);

@@ -123,7 +123,7 @@ export class ForwardedRequest implements Request {
   readonly redirect = false;
   readonly stale = false;
   readonly origin?: CommandOrigin;
-  readonly chain: number | undefined;
+  readonly pipelineId: number | undefined;
   readonly writer: WriterId | undefined;
   readonly confirmation: TermConfirmation | undefined;
   readonly group: GroupId;
@@ -147,7 +147,7 @@ export class ForwardedRequest implements Request {
     this.slot = forward.slot;
     // The meta group has no sessions.
     if (forward.origin !== undefined && forward.group !== META_GROUP) this.origin = forward.origin;
-    this.chain = forward.chain;
+    this.pipelineId = forward.pipelineId;
     this.writer = forward.writer;
     this.confirmation = forward.confirmation;
     this.group = forward.group;

@@ -295,8 +295,8 @@ export class ForwardOut {
     stream.activeMs = write.sentMs;
     const origin: CommandOrigin = { session: stream.session, sequence: write.sequence, ackedBelow };
     const { opcode } = write.request.spec;
-    const { slot, traced, chain, writer } = write.request;
-    this.#deliver(target, { id, group: stream.group, opcode, slot, origin, args: write.args, traced, chain, writer });
+    const { slot, traced, pipelineId, writer } = write.request;
+    this.#deliver(target, { id, group: stream.group, opcode, slot, origin, args: write.args, traced, pipelineId, writer });
   }
 
   #ackedBelow(stream: Stream): number {

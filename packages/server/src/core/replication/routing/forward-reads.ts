@@ -114,7 +114,7 @@ export class ForwardReads {
       client: of,
       args,
       traced,
-      chain: read.request.chain,
+      pipelineId: read.request.pipelineId,
       writer: read.request.writer,
       confirmation: this.#confirmationOf(read),
     });

@@ -29,12 +29,12 @@ function answerAll(node: FakeNode): void {
 const shown = (node: FakeNode): string[] =>
   node.waiting.map((request) => `${node.coordinated.has(request) ? "*" : ""}${request.spec.name}`);
 
-test("escalated writes go to the coordinator in order once nothing is in flight, and later writes take a new chain", () => {
+test("escalated writes go to the coordinator in order once nothing is in flight, and later writes take a new pipeline id", () => {
   const { node, client } = world(cluster);
   client.pipeline(["APPEND", "a", "1"], ["SET", "b", "x"], ["APPEND", "a", "2"]);
-  const [chain, ...others] = node.waiting.map((request) => request.chain);
-  expect(chain).toBeGreaterThan(0);
-  expect(others).toEqual([chain, chain]);
+  const [pipelineId, ...others] = node.waiting.map((request) => request.pipelineId);
+  expect(pipelineId).toBeGreaterThan(0);
+  expect(others).toEqual([pipelineId, pipelineId]);
   refuse(node, 2);
   client.send("APPEND", "a", "3");
   refuse(node, 0);
@@ -45,7 +45,7 @@ test("escalated writes go to the coordinator in order once nothing is in flight,
   node.answerAll();
   node.pass();
   expect(shown(node)).toEqual(["append"]);
-  expect([0, chain]).not.toContain(node.waiting[0]?.chain);
+  expect([0, pipelineId]).not.toContain(node.waiting[0]?.pipelineId);
   client.send("GET", "a");
   answerAll(node);
   expect(client.take()).toEqual([1, "OK", 2, 3, "123"]);
@@ -188,10 +188,10 @@ describe("whatever is escalated, retried or postponed", () => {
     }
     const touched = request.spec.hasUndeclaredKeys === true ? request.args[3] : request.args[0];
     const isForeign = node.shardOf(slotOfKey(touched as Uint8Array)) !== node.shardOf(request.slot);
-    const chain = `${lane} ${request.chain}`;
-    const isRefused = isForeign || (isWrite && (fate < 2 || broken.has(chain)));
+    const pipelineId = `${lane} ${request.pipelineId}`;
+    const isRefused = isForeign || (isWrite && (fate < 2 || broken.has(pipelineId)));
     if (node.coordinated.has(request) || !isRefused) return node.answer(position);
-    if (isWrite) broken.add(chain);
+    if (isWrite) broken.add(pipelineId);
     refuse(node, position);
   }
 

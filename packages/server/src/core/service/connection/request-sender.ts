@@ -1,6 +1,6 @@
 import type { ScheduledWork } from "../../execution/admission/index.ts";
 import type { Reply } from "../../execution/commands/index.ts";
-import { NO_CHAIN } from "../../execution/state-machine/index.ts";
+import { NO_PIPELINE } from "../../execution/state-machine/index.ts";
 import type { NodeApi } from "../../node/index.ts";
 import { clusterSettingsOf } from "../../replication/cluster/index.ts";
 import { type Dispatcher, NO_SCRIPT } from "../dispatch/index.ts";
@@ -16,8 +16,8 @@ import type { Client, SharedState } from "./state/index.ts";
  *
  * A shard *escalates* a request, without running it, if one of its keys is locked or belongs to another shard. The client
  * does not see this: the request is sent again, to the coordinator. Later pipelined writes must not overtake an escalated
- * write, so the connection gives its writes a common id. The writes with the same id are called a *chain*. Once a shard
- * has escalated one write of a chain, it escalates the rest too (see `ChainFeature`).
+ * write, so the connection gives its writes a common pipeline id. Once a shard
+ * has escalated one write with that id, it escalates the later ones too (see `PipelineOrderFeature`).
  *
  * This class also repeats reads whose replies were dropped.
  */
@@ -28,8 +28,8 @@ export class RequestSender {
   readonly #dispatcher: Dispatcher;
   readonly #order: ShardOrder;
   readonly #escalated: EscalatedRequests;
-  /** The chain id of the next write. After a shard has escalated a write, the next write starts a new chain. */
-  #chain: number = NO_CHAIN;
+  /** The pipeline id of the next write. After a shard has escalated a write, the next write gets a new id. */
+  #pipelineId: number = NO_PIPELINE;
   /** The value of `NodeApi.ownerChanges` when the last request started. That counter grows when slots move. */
   #ownerChanges: number;
 
@@ -68,11 +68,11 @@ export class RequestSender {
     // If slots have just moved, the keys of this request may now be in several shards, so it is exclusive too.
     request.isExclusive ||= ownerChanges !== this.#ownerChanges;
     this.#ownerChanges = ownerChanges;
-    // Any write in a chain may be escalated and end up at the coordinator. The coordinator cannot run internal commands,
-    // such as opening a session, so these stay out of the chain. They are the ones without `spec.run`.
+    // Any write in a pipeline may be escalated and end up at the coordinator. The coordinator cannot run internal commands,
+    // such as opening a session, so these stay out of the pipeline. They are the ones without `spec.run`.
     if (request.write && request.group !== COORDINATOR && request.spec.run !== undefined) {
-      if (this.#chain === NO_CHAIN) this.#chain = this.#dispatcher.nextChain();
-      request.chain = this.#chain;
+      if (this.#pipelineId === NO_PIPELINE) this.#pipelineId = this.#dispatcher.nextPipelineId();
+      request.pipelineId = this.#pipelineId;
     }
     this.#order.started(request);
     this.#shared.requestsInFlight += 1;
@@ -138,7 +138,7 @@ export class RequestSender {
 
   /** A shard has escalated the request. It now waits until `resendEscalated` sends it to the coordinator. */
   onEscalated(request: InFlightRequest): void {
-    if (request.write) this.#chain = NO_CHAIN;
+    if (request.write) this.#pipelineId = NO_PIPELINE;
     if (request.script !== NO_SCRIPT) this.#dispatcher.scripts.escalated(request.script);
     this.#escalated.add(request);
   }

@@ -14,7 +14,7 @@ import {
   slotOfKey,
   validateCommand,
 } from "../../execution/commands/index.ts";
-import { CHAIN_MAX, NO_CHAIN } from "../../execution/state-machine/index.ts";
+import { PIPELINE_ID_MAX, NO_PIPELINE } from "../../execution/state-machine/index.ts";
 import type { NodeApi, Request } from "../../node/index.ts";
 import { coordinatorOf } from "../../replication/cluster/index.ts";
 import {
@@ -70,7 +70,7 @@ export class Dispatcher {
   readonly #node: NodeApi;
   readonly #shardOf: ShardOf;
   readonly #randomBytes: (count: number) => Uint8Array;
-  #lastChain: number = NO_CHAIN;
+  #lastPipelineId: number = NO_PIPELINE;
 
   /** `uptimeMs` is a monotonic clock. */
   constructor(node: NodeApi, uptimeMs: () => number, randomBytes: (count: number) => Uint8Array) {
@@ -162,13 +162,13 @@ export class Dispatcher {
   }
 
   /**
-   * Returns a new value for `Request.chain`. Each node counts up from a random start, so two nodes rarely use the same
+   * Returns a new value for `Request.pipelineId`. Each node counts up from a random start, so two nodes rarely use the same
    * id. If they do, a write may go to the coordinator needlessly.
    */
-  nextChain(): number {
-    if (this.#lastChain === NO_CHAIN) this.#lastChain = u32At(this.#randomBytes(4), 0);
-    this.#lastChain = (this.#lastChain % CHAIN_MAX) + 1;
-    return this.#lastChain;
+  nextPipelineId(): number {
+    if (this.#lastPipelineId === NO_PIPELINE) this.#lastPipelineId = u32At(this.#randomBytes(4), 0);
+    this.#lastPipelineId = (this.#lastPipelineId % PIPELINE_ID_MAX) + 1;
+    return this.#lastPipelineId;
   }
 
   /**

@@ -34,15 +34,15 @@ const SLOT_MISMATCH = err("Cursor slot mismatch with SLOT argument");
 const TYPES: readonly string[] = ["string", "list", "set", "zset", "hash", "stream"];
 const NOTHING = array([bulkText("0"), array([])]);
 
-const cursorOf = ({ slot, place }: KeyPosition): string => `0-${hashTagOfSlot(slot)}-${place}`;
+const cursorOf = ({ slot, cursorId }: KeyPosition): string => `0-${hashTagOfSlot(slot)}-${cursorId}`;
 
 /** Returns undefined for the cursor 0. */
 function positionOf(cursor: Uint8Array): KeyPosition | Reply | undefined {
   const text = cursor.length <= CURSOR_BYTES_MAX ? latin1(cursor) : "";
   if (text === "0") return undefined;
-  const [, tag, place] = CURSOR.exec(text) ?? [];
+  const [, tag, cursorId] = CURSOR.exec(text) ?? [];
   if (tag === undefined) return INVALID_CURSOR;
-  return { slot: slotOfKey(latin1Bytes(tag)), place: Number(place) < CURSOR_IDS_END ? Number(place) : 0 };
+  return { slot: slotOfKey(latin1Bytes(tag)), cursorId: Number(cursorId) < CURSOR_IDS_END ? Number(cursorId) : 0 };
 }
 
 /** Separates the option SLOT from those that SCAN has too. */
@@ -85,7 +85,7 @@ export function clusterScan(
   if (position !== undefined && (given.slot ?? position.slot) !== position.slot) return SLOT_MISMATCH;
   const only = given.slot ?? slotOfPattern(options.pattern);
   if (only !== undefined && (slotOfPattern(options.pattern) ?? only) !== only) return NOTHING;
-  const from = position ?? { slot: only ?? (0 as Slot), place: 0 };
+  const from = position ?? { slot: only ?? (0 as Slot), cursorId: 0 };
   const iteration = { from, lastSlot: only ?? SLOT_COUNT - 1, cursorOf };
   return scanFrom(iteration, { ...options, isOfAllShards: true }, client, node, uptimeMs);
 }

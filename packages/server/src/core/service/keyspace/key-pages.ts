@@ -5,10 +5,10 @@ import { decodeKeyPageReply, encodeKeyPageRequest, KEY_PAGE } from "../../execut
 import type { NodeApi } from "../../node/index.ts";
 import { type KeyspaceClient, type ShardSlots, sendToShard } from "./shards.ts";
 
-/** The position of an iteration over the keys. `place` is defined by `KeyPageRequest`. */
+/** The position of an iteration over the keys. `cursorId` is defined by `KeyPageRequest`. */
 export interface KeyPosition {
   readonly slot: Slot;
-  readonly place: number;
+  readonly cursorId: number;
   /** The last key that the iteration has returned, if known. */
   readonly last?: Uint8Array | undefined;
 }
@@ -50,13 +50,13 @@ export function readKeys(
   if (range === undefined) return false;
   const isInRange = from.slot >= range.from;
   const slot = isInRange ? from.slot : range.from;
-  const args = encodeKeyPageRequest({ place: isInRange ? from.place : 0, toSlot: range.to, keysMax, pattern });
+  const args = encodeKeyPageRequest({ cursorId: isInRange ? from.cursorId : 0, toSlot: range.to, keysMax, pattern });
   sendToShard(client, node, KEY_PAGE, slot, args, (reply) => {
     if (reply.type === "error") return done(reply);
     const page = decodeKeyPageReply(reply);
     if (page === undefined) return done(NO_PAGE);
     const following = ranges[at + 1];
-    const next = page.next ?? (following && { slot: following.from, place: 0 });
+    const next = page.next ?? (following && { slot: following.from, cursorId: 0 });
     const keys = withoutRepeats(page.keys, from);
     done({ keys, examined: page.examined, next: next && { ...next, last: keys.at(-1) ?? from.last } });
   });
@@ -64,8 +64,8 @@ export function readKeys(
 }
 
 /** Drops keys that were already returned. A leader that does not know the position restarts the slot, in key order. */
-function withoutRepeats(keys: readonly Uint8Array[], { slot, place, last }: KeyPosition): readonly Uint8Array[] {
-  if (place === 0 || last === undefined || keySlot(last) !== slot) return keys;
+function withoutRepeats(keys: readonly Uint8Array[], { slot, cursorId, last }: KeyPosition): readonly Uint8Array[] {
+  if (cursorId === 0 || last === undefined || keySlot(last) !== slot) return keys;
   let at = 0;
   const again = (key: Uint8Array): boolean => keySlot(key) === slot && compareBytes(key, last) <= 0;
   while (at < keys.length && again(keys[at] as Uint8Array)) at += 1;

@@ -118,7 +118,7 @@ export class KeysCommand {
       if ("type" in all) return collector.finish(all);
       const byShard = rangesByShard(all);
       open = byShard.length;
-      for (const ranges of byShard) walk(ranges, { slot: (ranges[0] as ShardSlots).from, place: 0 });
+      for (const ranges of byShard) walk(ranges, { slot: (ranges[0] as ShardSlots).from, cursorId: 0 });
       if (open === 0) collector.finish();
     });
     return collector;
@@ -158,6 +158,6 @@ export function keysInSlot(args: readonly Uint8Array[], client: KeyspaceClient, 
       else if (!collector.ended) walk(page.next);
     });
   };
-  walk({ slot: at, place: 0 });
+  walk({ slot: at, cursorId: 0 });
   return collector;
 }

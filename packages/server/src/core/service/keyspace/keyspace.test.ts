@@ -100,7 +100,7 @@ test("KEYS and GETKEYSINSLOT return no key twice when a slot restarts", () => {
     if (spec !== KEY_PAGE) return undefined;
     reads += 1;
     const names = ["{t}1", "{t}2", "{t}3", "{t}4"].slice(0, reads + 1);
-    const next = reads === 3 ? undefined : { slot: slot as Slot, place: 7 };
+    const next = reads === 3 ? undefined : { slot: slot as Slot, cursorId: 7 };
     return encodeKeyPageReply({ keys: names.map(utf8Bytes), examined: names.length, next });
   };
   expect(client.ask("KEYS", "*")).toEqual(["{t}1", "{t}2", "{t}3", "{t}4"]);

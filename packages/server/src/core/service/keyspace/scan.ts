@@ -37,7 +37,7 @@ const SCAN_MS = 1_000;
  *   range of some read, and exists at that moment.
  * - An unknown handle restarts the slot, so no key is skipped but some are returned twice. A handle becomes unknown
  *   when the leader changes or restarts, or when it is evicted. Handles of different replicas never collide
- *   (`replica/key-places`).
+ *   (`replica/scan-cursors`).
  *
  * Termination: every call advances by at least one key or slot unless it restarts a slot, so an iteration ends once
  * leaders are stable.
@@ -46,7 +46,7 @@ const SCAN_MS = 1_000;
 const INVALID_CURSOR = err("invalid cursor");
 const COUNT_DEFAULT = 10;
 
-const START: KeyPosition = { slot: 0 as Slot, place: 0 };
+const START: KeyPosition = { slot: 0 as Slot, cursorId: 0 };
 
 export interface ScanOptions {
   readonly pattern: Uint8Array | undefined;
@@ -64,7 +64,7 @@ export interface Iteration {
   readonly cursorOf: (next: KeyPosition) => string;
 }
 
-const cursorOf = ({ place, slot }: KeyPosition): string => String(place * SLOT_COUNT + slot);
+const cursorOf = ({ cursorId, slot }: KeyPosition): string => String(cursorId * SLOT_COUNT + slot);
 
 /** Handles SCAN. `uptimeMs` is a monotonic clock. */
 export function scan(
@@ -188,6 +188,6 @@ function positionOf(bytes: Uint8Array): KeyPosition | undefined {
   const cursor = BigInt(text);
   if (cursor >= CURSOR_END) return undefined;
   if (cursor === 0n) return START;
-  const place = cursor / BigInt(SLOT_COUNT);
-  return { slot: Number(cursor % BigInt(SLOT_COUNT)) as Slot, place: place < CURSOR_IDS_END ? Number(place) : 0 };
+  const cursorId = cursor / BigInt(SLOT_COUNT);
+  return { slot: Number(cursor % BigInt(SLOT_COUNT)) as Slot, cursorId: cursorId < CURSOR_IDS_END ? Number(cursorId) : 0 };
 }

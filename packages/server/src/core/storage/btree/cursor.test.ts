@@ -34,7 +34,7 @@ test("a scan over pages that are not in memory restarts only a few times, not on
   const walk = (): number => {
     const found = new TreeValue(shapes, payload, store, slot(0)).tree(0);
     let members = 0;
-    for (let isResident = found.seekAt(0); isResident; isResident = found.next()) members += 1;
+    for (let hasElement = found.seekAt(0); hasElement; hasElement = found.next()) members += 1;
     return members;
   };
   let starts = 0;

@@ -198,7 +198,7 @@ export abstract class Cursor<From extends Pages = Pages> {
       this.#enter(depth, number, page, entry);
       if (isLeaf) return this.#arrive(this.found);
       number = childAt(page, entry);
-      if (this.#isAhead && !this.#isResident(number)) this.#readAheadAndAbort(depth, 1);
+      if (this.#isAhead && !this.#isCached(number)) this.#readAheadAndAbort(depth, 1);
     }
   }
 
@@ -401,7 +401,7 @@ export abstract class Cursor<From extends Pages = Pages> {
     this.at[depth] = (this.at[depth] as number) + step;
     for (const leaf = this.depth; depth < leaf; depth += 1) {
       const number = childAt(this.path[depth] as Uint8Array, this.at[depth] as number);
-      if (!this.#isResident(number)) this.#readAheadAndAbort(depth, step);
+      if (!this.#isCached(number)) this.#readAheadAndAbort(depth, step);
       const page = this.pageOf(number);
       this.#enter(depth + 1, number, page, step > 0 ? 0 : entriesOf(page) - 1);
     }
@@ -409,7 +409,7 @@ export abstract class Cursor<From extends Pages = Pages> {
     return true;
   }
 
-  #isResident(number: number): boolean {
+  #isCached(number: number): boolean {
     return number === this.rootNumber || this.pages.has(number);
   }
 

@@ -137,17 +137,17 @@ export class ElementBatch {
     for (let i = from; i < to; i += 1) {
       const member = order[i] as number;
       const bucket = this.#byteAt(member, at);
-      const place = ends[bucket] as number;
-      spare[place] = member;
-      ends[bucket] = place + 1;
+      const position = ends[bucket] as number;
+      spare[position] = member;
+      ends[bucket] = position + 1;
     }
     for (let i = from; i < to; i += 1) order[i] = spare[i] as number;
   }
 
   /** Returns the bucket of the element's byte at `at`: the byte plus 1, or 0 past the element's end. */
   #byteAt(member: number, at: number): number {
-    const place = (this.#starts[member] as number) + at;
-    return place < (this.#starts[member + 1] as number) ? (this.#bytes[place] as number) + 1 : 0;
+    const position = (this.#starts[member] as number) + at;
+    return position < (this.#starts[member + 1] as number) ? (this.#bytes[position] as number) + 1 : 0;
   }
 
   /** Returns the length of the common prefix of a run, whose first `known` bytes are known to be equal. */

@@ -86,15 +86,15 @@ export function replaceValueIn(buffer: Uint8Array, start: number, length: number
   const slotBytes = keyBytes + 2;
   const entries = u16At(buffer, start + 2);
   const bodies = start + HEAD_BYTES + entries * slotBytes;
-  const place = start + HEAD_BYTES + at * slotBytes + keyBytes;
+  const position = start + HEAD_BYTES + at * slotBytes + keyBytes;
   const end = start + length;
-  const body = bodies + u16At(buffer, place);
+  const body = bodies + u16At(buffer, position);
   const from = body + 2 + u16At(buffer, body);
-  const to = at + 1 === entries ? end : bodies + u16At(buffer, place + slotBytes);
+  const to = at + 1 === entries ? end : bodies + u16At(buffer, position + slotBytes);
   const by = value.length - (to - from);
   if (by !== 0) {
     if (to < end) buffer.copyWithin(to + by, to, end);
-    shiftStarts(buffer, place + slotBytes, bodies, slotBytes, by);
+    shiftStarts(buffer, position + slotBytes, bodies, slotBytes, by);
   }
   buffer.set(value, from);
 }

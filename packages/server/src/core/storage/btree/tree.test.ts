@@ -88,7 +88,7 @@ function randomOf(seed: number): (below: number) => number {
 const NO_KEY = new Uint8Array(0);
 const listOf = (tree: Tree): string[] => {
   const found: string[] = [];
-  for (let isResident = tree.seekAt(0); isResident; isResident = tree.next()) found.push(latin1(tree.value));
+  for (let hasElement = tree.seekAt(0); hasElement; hasElement = tree.next()) found.push(latin1(tree.value));
   return found;
 };
 
@@ -232,7 +232,7 @@ test.each([1, 2, 3, 4, 5, 6, 7, 8])("batch inserts and removals match a map (see
     other.change((otherTree) =>
       stored.change((tree) => {
         const found: string[] = [];
-        for (let isResident = otherTree.seekAt(0); isResident; isResident = otherTree.next())
+        for (let hasElement = otherTree.seekAt(0); hasElement; hasElement = otherTree.next())
           if (tree.follow(otherTree)) found.push(latin1(tree.key) + latin1(tree.tail));
         expect(found).toEqual(others.filter((one) => model.has(one)).sort());
         const all: string[] = [];

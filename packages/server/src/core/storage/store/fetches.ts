@@ -204,7 +204,7 @@ export class Fetches {
       if (database === undefined) continue;
       const slot = hashSlotOf(need.slot);
       const local = slot === need.slot ? need : { ...need, slot };
-      if (!this.#pinIfResident(fetch, keyIndexFor(database, local), local))
+      if (!this.#pinIfCached(fetch, keyIndexFor(database, local), local))
         this.#request(fetch, database, local, urgency);
     }
     if (fetch.waiting === 0) this.#ready.push(fetch);
@@ -231,7 +231,7 @@ export class Fetches {
   }
 
   /** Pins the row if it is in memory. Returns false if the row has to be read from the engine. */
-  #pinIfResident(
+  #pinIfCached(
     fetch: Fetch,
     keyIndex: KeyIndex,
     { slot, key, headOnly }: Pick<RowNeed, "slot" | "key" | "headOnly">,
@@ -308,7 +308,7 @@ export class Fetches {
       if (request.started) continue;
       request.started = true;
       // The row may have been written since it was requested.
-      if (this.#isResident(request) || request.fetches.every(hasUsedBudget)) this.#complete(request, this.#ready);
+      if (this.#isCached(request) || request.fetches.every(hasUsedBudget)) this.#complete(request, this.#ready);
       else requests.push(request);
     }
     return requests;
@@ -326,7 +326,7 @@ export class Fetches {
     return now.length === 0 && (requests > 0 || this.#reads.length === 0) ? background : now;
   }
 
-  #isResident({ keyIndex, slot, key, withValue }: RowRequest): boolean {
+  #isCached({ keyIndex, slot, key, withValue }: RowRequest): boolean {
     const rows = this.#rows;
     rows.key.readText(key);
     const address = rows.find(keyIndex, slot);
@@ -370,7 +370,7 @@ export class Fetches {
     if (requests?.size === 0) this.#requests.delete(request.keyIndex);
     for (const fetch of request.fetches) {
       if (!request.keyIndex.dropped)
-        this.#pinIfResident(fetch, request.keyIndex, { slot: request.slot, key: request.key, headOnly: true });
+        this.#pinIfCached(fetch, request.keyIndex, { slot: request.slot, key: request.key, headOnly: true });
       fetch.waiting -= 1;
       if (fetch.waiting === 0) complete.push(fetch);
     }

@@ -173,14 +173,14 @@ export class RowCodec {
     writer.u64(versionAt(words, at));
     if (expiresAtMs !== 0) writer.u64(expiresAtMs);
     writer.bytes(payloadOf(block, at));
-    this.#seal();
+    this.#finishCurrent();
   }
 
   /** Encodes a row without a slot. Its value is `bytes` followed by the checksum. */
   buildPlain(keyspace: KeyspaceId, rowClass: RowClass, name: string, bytes: Uint8Array): void {
     this.buildKey(keyspace, SYSTEM_SLOT, rowClass, name);
     this.#writer.bytes(bytes);
-    this.#seal();
+    this.#finishCurrent();
   }
 
   /** Encodes a row of the key expiry index or the field expiry index. */
@@ -204,7 +204,7 @@ export class RowCodec {
     this.buildKey(keyspace, SYSTEM_SLOT, rowClass, expiryName(expiresAtMs, slot, key));
   }
 
-  #seal(): void {
+  #finishCurrent(): void {
     const covered = this.#writer.view(KEYSPACE_PREFIX_BYTES);
     this.#writer.u32(this.#env.checksum(covered));
   }

@@ -67,7 +67,7 @@ const GOLDEN: Readonly<Record<string, Uint8Array>> = {
     for (const entry of ENTRIES) writeEntry(writer, entry, ENV);
   }),
   remove: frame(FrameKind.records, (writer) => writeRemove(writer, groupId(2 ** 32 - 1))),
-  seal: frame(FrameKind.seal, () => {}),
+  seal: frame(FrameKind.syncMarker, () => {}),
   end: frame(FrameKind.end, () => {}),
 };
 

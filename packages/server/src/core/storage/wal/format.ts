@@ -42,7 +42,7 @@ export const ENTRY_HEADER_BYTES = 25;
 export const FrameKind = {
   records: 0,
   /** An empty frame that proves that all earlier frames were written, so that bit rot is not taken for a torn write. */
-  seal: 1,
+  syncMarker: 1,
   /** An empty frame that says that the WAL continues in the next segment, which already exists. */
   end: 2,
 } as const;

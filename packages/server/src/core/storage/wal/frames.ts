@@ -156,12 +156,12 @@ export class FrameQueue {
     this.#open.done.push(done);
   }
 
-  /** Queues a seal frame after all records so far. `done` is called when the seal is durable. */
-  seal(done?: () => void): void {
+  /** Queues a sync marker after all records so far. `done` is called when the sync marker is durable. */
+  writeSyncMarker(done?: () => void): void {
     if (!this.#open.isEmpty) this.#close();
     if (this.left < 0) this.#nextSegment();
     if (done !== undefined) this.#open.done.push(done);
-    this.#open.kind = FrameKind.seal;
+    this.#open.kind = FrameKind.syncMarker;
     this.#close();
   }
 

@@ -162,7 +162,7 @@ test("a read returns nothing if its entries are replaced while it is in flight",
   expect(read).toEqual([]);
 });
 
-test("an idle log seals once", () => {
+test("an idle log writes one sync marker", () => {
   const world = new World();
   const log = world.open();
   world.append(log, G1, entries(1, 1, 1), hardState(1, 1, 0));
@@ -221,7 +221,7 @@ test("an entry larger than a frame ends the process with its size", () => {
   );
 });
 
-test("close writes the pending frames and a seal", () => {
+test("close writes the pending frames and a sync marker", () => {
   const world = new World();
   const log = world.open();
   const done: string[] = [];

@@ -56,9 +56,9 @@ const LOG_PINNED_BYTES_MAX = 1024 * MIB;
  */
 const LOG_KEPT_BYTES_MAX = 1024 * MIB;
 /**
- * After this long without a write, a seal is written: an empty frame which proves that the frame before it is not torn.
+ * After this long without a write, a sync marker is written: an empty frame which proves that the frame before it is not torn.
  */
-const LOG_SEAL_IDLE_MS = 1_000;
+const SYNC_MARKER_IDLE_MS = 1_000;
 /**
  * The WAL is quiet if it writes less than LOG_QUIET_SEGMENT_SHARE of a segment in this time. A quiet WAL frees unneeded
  * disk space.
@@ -108,7 +108,7 @@ class WriteAheadLog implements Log {
   /** The frame that is being written, or that waits for its segment to be prepared. */
   #writing: Frame | undefined;
   #writeStarted = false;
-  #sealed = false;
+  #endsWithSyncMarker = false;
   #lastTickMs: number;
   #writingSinceMs = 0;
   readonly #watch: WriteWatch = new WriteWatch();
@@ -172,10 +172,10 @@ class WriteAheadLog implements Log {
     this.#quietBytes = segmentBytes * LOG_QUIET_SEGMENT_SHARE;
     this.#quietAtMs = this.#lastTickMs + this.#quietMs;
     this.#quietUpToBytes = this.#quietBytes;
-    // Write a seal first. This detects an unwritable disk before the node contacts its peers, and protects the last
+    // Write a sync marker first. This detects an unwritable disk before the node contacts its peers, and protects the last
     // recovered frame from being mistaken for a torn write later.
-    this.#frames.seal(ready);
-    this.#sealed = true;
+    this.#frames.writeSyncMarker(ready);
+    this.#endsWithSyncMarker = true;
     this.#segments.prepare(this.#frames.sequence + 1);
     this.#startWrite();
   }
@@ -307,7 +307,7 @@ class WriteAheadLog implements Log {
     state.restart(previous);
     writeRecordHeader(frame.writer, RecordKind.image, state.id, state.hardState, previous, entries.length);
     this.#writeEntries(state, frame, entries, 0, entries.length);
-    this.#sealed = false;
+    this.#endsWithSyncMarker = false;
   }
 
   #writeEntries(state: GroupState, frame: Frame, entries: readonly Entry[], from: number, to: number): void {
@@ -330,7 +330,7 @@ class WriteAheadLog implements Log {
 
   #appended(done: () => void): void {
     assert(this.#onClosed === undefined, "nothing is appended to a log that is being closed");
-    this.#sealed = false;
+    this.#endsWithSyncMarker = false;
     this.#frames.whenDurable(done);
   }
 
@@ -410,7 +410,7 @@ class WriteAheadLog implements Log {
     this.#retention.tick(nowMs);
     this.#shrinkIfQuiet(nowMs);
     this.#idleMs = this.busy ? 0 : this.#idleMs + passedMs;
-    if (this.#idleMs >= LOG_SEAL_IDLE_MS && !this.#sealed) this.#seal();
+    if (this.#idleMs >= SYNC_MARKER_IDLE_MS && !this.#endsWithSyncMarker) this.#writeSyncMarker();
     this.flush();
   }
 
@@ -424,7 +424,7 @@ class WriteAheadLog implements Log {
     if (nowMs < this.#quietAtMs || this.busy || this.#onClosed !== undefined) return;
     this.#retention.freeOldSegments(nowMs);
     // Only a durable frame can release segments, and a quiet WAL may write no other frame.
-    if (this.#segments.firstLive < this.#frames.firstLive) this.#seal();
+    if (this.#segments.firstLive < this.#frames.firstLive) this.#writeSyncMarker();
     else if (!this.#reader.busy && !this.#segments.busy) this.#segments.removeUnusedFile();
   }
 
@@ -444,15 +444,15 @@ class WriteAheadLog implements Log {
     }
   }
 
-  #seal(): void {
-    this.#sealed = true;
-    this.#frames.seal();
+  #writeSyncMarker(): void {
+    this.#endsWithSyncMarker = true;
+    this.#frames.writeSyncMarker();
   }
 
   close(done: () => void): void {
     assert(this.#onClosed === undefined, "a log is closed once");
     this.#onClosed = done;
-    this.#seal();
+    this.#writeSyncMarker();
     this.flush();
   }
 

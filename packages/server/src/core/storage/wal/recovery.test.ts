@@ -45,7 +45,7 @@ interface Case {
 
 const cases: readonly Case[] = [
   { name: "nothing happened", harm: () => {}, last: 9 },
-  { name: "sealed and closed", harm: (world, log) => world.close(log), last: 9 },
+  { name: "closed after a sync marker", harm: (world, log) => world.close(log), last: 9 },
   {
     name: "the last frame's body is torn",
     harm: (world) => world.disk.flipBit(FIRST, (frames(world, FIRST).at(-1) as number) + FRAME_HEADER_BYTES + 60),
@@ -70,7 +70,7 @@ const cases: readonly Case[] = [
     cut: true,
   },
   {
-    name: "the last frame rotted after a seal",
+    name: "the last frame rotted after a sync marker",
     harm: (world, log) => {
       world.tick(log, 30);
       world.disk.flipBit(FIRST, (frames(world, FIRST).at(-2) as number) + FRAME_HEADER_BYTES + 60);
@@ -79,7 +79,7 @@ const cases: readonly Case[] = [
       /SHERD_LOG_DAMAGED: log\/00000001\.segment at offset \d+: a frame cannot be read, but a later one at offset \d+ is intact/,
   },
   {
-    name: "the seal itself rotted",
+    name: "the sync marker itself rotted",
     harm: (world, log) => {
       world.tick(log, 30);
       world.disk.flipBit(FIRST, (frames(world, FIRST).at(-1) as number) + 20);

@@ -101,7 +101,7 @@ export interface Log {
   exceedsRetention(group: GroupId): boolean;
   /** While the disk is nearly full, pins are ignored, so that the WAL recycles files instead of creating new ones. */
   setDiskNearlyFull(nearlyFull: boolean): void;
-  /** Must be called every TICK_MS. It releases segments, watches for slow writes, and seals an idle WAL. */
+  /** Must be called every TICK_MS. It releases segments, watches for slow writes, and writes a sync marker if the WAL is idle. */
   tick(): void;
   /** True while a write is in flight or queued. */
   readonly busy: boolean;
@@ -110,6 +110,6 @@ export interface Log {
   /** The size of all segments that are still needed. */
   readonly retainedBytes: number;
   readonly stats: LogStats;
-  /** Writes the pending frames and a seal, then closes the files. */
+  /** Writes the pending frames and a sync marker, then closes the files. */
   close(done: () => void): void;
 }

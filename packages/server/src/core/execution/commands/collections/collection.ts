@@ -17,10 +17,10 @@ import { objectCountOf, replyBytes, replyObjectsMax } from "../replies.ts";
 import { replyTooLarge, tooManyElements } from "../reply-errors.ts";
 import { slotFor } from "../slots.ts";
 import { WRONG_TYPE } from "../string-row.ts";
-import { type CommandContext, type CommandSpec, NOT_RESIDENT, type Reply } from "../types.ts";
+import { type CommandContext, type CommandSpec, CACHE_MISS, type Reply } from "../types.ts";
 import { checkRoots, withUnsharedId } from "./unshared-id.ts";
 
-export type HandlerResult = Reply | typeof NOT_RESIDENT;
+export type HandlerResult = Reply | typeof CACHE_MISS;
 type Run = NonNullable<CommandSpec["run"]>;
 
 /** Thrown to abort a command without effect. The command returns `reply`. */
@@ -48,7 +48,7 @@ export const toCheck =
   };
 
 /**
- * Wraps a handler so that it can abort at any point before its first effect. `PageMissing` becomes NOT_RESIDENT, and a
+ * Wraps a handler so that it can abort at any point before its first effect. `PageMissing` becomes CACHE_MISS, and a
  * `ReplyError` becomes its reply.
  */
 export const abortable =
@@ -57,7 +57,7 @@ export const abortable =
     try {
       return run(context, slot, args);
     } catch (error) {
-      if (error instanceof PageMissing) return NOT_RESIDENT;
+      if (error instanceof PageMissing) return CACHE_MISS;
       if (error instanceof ReplyError) return error.reply;
       throw error;
     }

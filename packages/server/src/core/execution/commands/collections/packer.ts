@@ -70,14 +70,14 @@ export class Packer {
   /** Ensures space for `bytes` at `#at`, and returns the buffer to write to. */
   #reserve(bytes: number): Uint8Array {
     if (this.#at + bytes <= this.#raw.length) return this.#raw;
-    this.#seal();
+    this.#finishCurrent();
     this.#raw = new Uint8Array(BUFFER_BYTES);
     this.#from = 0;
     this.#at = 0;
     return this.#raw;
   }
 
-  #seal(): void {
+  #finishCurrent(): void {
     if (this.#at === this.#from) return;
     this.#finishedParts ??= [];
     this.#finishedParts.push(this.#finish());
@@ -147,7 +147,7 @@ export class Packer {
 
   #reference(bytes: Uint8Array): void {
     this.#header(this.#reserve(BULK_BYTES), DOLLAR, bytes.length);
-    this.#seal();
+    this.#finishCurrent();
     this.#finishedParts?.push(bytes);
     this.#endLine(this.#reserve(2));
   }

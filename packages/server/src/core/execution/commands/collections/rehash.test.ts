@@ -1,7 +1,7 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import { hashSlotOf, inAnySlots, latin1Bytes, slot } from "../../../base/index.ts";
-import { type CommandSpec, commandByName, NOT_RESIDENT, type Reply, slotOfKey } from "../index.ts";
+import { type CommandSpec, commandByName, CACHE_MISS, type Reply, slotOfKey } from "../index.ts";
 import { Rows, shown } from "../testing/rows.ts";
 
 const KEYS = ["a", "b", "c", "d"];
@@ -18,7 +18,7 @@ function ask(rows: Rows, line: string): string {
   const [name, ...args] = line.split(" ") as [string, ...string[]];
   const spec = commandByName(latin1Bytes(name)) as CommandSpec;
   const reply = spec.run?.(rows, inAnySlots(slot(0)), args.map(latin1Bytes));
-  expect(reply, line).not.toBe(NOT_RESIDENT);
+  expect(reply, line).not.toBe(CACHE_MISS);
   const text = shown(reply as Reply);
   return /^(s|hkeys)/.test(name)
     ? text

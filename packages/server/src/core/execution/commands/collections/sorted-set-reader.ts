@@ -57,7 +57,7 @@ export abstract class SortedSetReader extends InPlaceEditor {
     const { score, tree } = this;
     this.seekScore(score, member);
     const index = tree.rank();
-    const place = integer(isReverse ? tree.count - 1 - index : index);
-    return withScore ? array([place, double(score)]) : place;
+    const rank = integer(isReverse ? tree.count - 1 - index : index);
+    return withScore ? array([rank, double(score)]) : rank;
   }
 }

@@ -11,7 +11,7 @@ import {
 import {
   type CommandSpec,
   commandByName,
-  type NOT_RESIDENT,
+  type CACHE_MISS,
   type Reply,
   TransactionEncoder,
   transactions,
@@ -37,7 +37,7 @@ function blob(lines: readonly string[]): Uint8Array {
   return encoder.finish([]);
 }
 
-const exec = (rows: Rows, lines: readonly string[]): Reply | typeof NOT_RESIDENT | undefined =>
+const exec = (rows: Rows, lines: readonly string[]): Reply | typeof CACHE_MISS | undefined =>
   transactions.grow.run?.(rows, slot(0), [blob(lines)]);
 
 test("replies that are too large in total abort the whole transaction", () => {

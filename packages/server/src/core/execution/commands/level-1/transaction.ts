@@ -10,7 +10,7 @@ import { err, TOO_MUCH_WORK } from "../errors.ts";
 import { Overlay } from "../overlay.ts";
 import { replyBytesBelowLevel3 } from "../replies.ts";
 import type { Transaction } from "../transaction-format.ts";
-import { type CommandContext, NIL_ARRAY, NOT_RESIDENT, type Reply } from "../types.ts";
+import { type CommandContext, NIL_ARRAY, CACHE_MISS, type Reply } from "../types.ts";
 import { growthAlone } from "./costs.ts";
 import { workOf } from "./work.ts";
 
@@ -31,10 +31,10 @@ function runCommands(
   slot: Slot,
   transaction: Transaction,
   overlay: Overlay,
-): Reply | typeof NOT_RESIDENT {
+): Reply | typeof CACHE_MISS {
   for (const { key, version } of transaction.watched) {
     const row = context.head(slot, key);
-    if (row === undefined) return NOT_RESIDENT;
+    if (row === undefined) return CACHE_MISS;
     if ((row?.version ?? 0) !== version) return NIL_ARRAY;
   }
   const items: Reply[] = [];
@@ -44,11 +44,11 @@ function runCommands(
     assert(spec.run !== undefined, "a queued command runs on a shard");
     // The work is measured just before each command, because earlier commands change the lengths.
     const next = workOf(context, slot, spec, args);
-    if (next === undefined) return NOT_RESIDENT;
+    if (next === undefined) return CACHE_MISS;
     work += next;
     if (work > TRANSACTION_WORK_MAX) return TOO_MUCH_WORK;
     const reply = spec.run(context, slot, args);
-    if (reply === NOT_RESIDENT) return NOT_RESIDENT;
+    if (reply === CACHE_MISS) return CACHE_MISS;
     if (overlay.bytes > TRANSACTION_WRITES_BYTES_MAX) return WRITES_TOO_MUCH;
     bytes += replyBytesBelowLevel3(reply);
     if (bytes > TRANSACTION_REPLY_BYTES_MAX) return REPLIES_TOO_LARGE;
@@ -64,12 +64,12 @@ export function runAtLevel1(
   context: CommandContext,
   slot: Slot,
   transaction: Transaction,
-): Reply | typeof NOT_RESIDENT {
+): Reply | typeof CACHE_MISS {
   let growth = 0;
   for (const { spec, args } of transaction.commands) growth += growthAlone(spec, args);
   if (growth > TRANSACTION_GROWTH_BYTES_MAX) return GROWS_TOO_MUCH;
   const overlay = new Overlay(context);
   const reply = runCommands(overlay, slot, transaction, overlay);
-  if (reply !== NOT_RESIDENT && reply.type === "array") overlay.commit();
+  if (reply !== CACHE_MISS && reply.type === "array") overlay.commit();
   return reply;
 }

@@ -12,7 +12,7 @@ import { expireMoment, invalidExpireTime, PX, PXAT } from "../expire-time.ts";
 import { word } from "../keywords.ts";
 import { bulk } from "../replies.ts";
 import { NONDETERMINISTIC_OUTPUT } from "../tips.ts";
-import { type CommandContext, type CommandSpec, NIL, NOT_RESIDENT, OK, ONE_KEY, type Reply } from "../types.ts";
+import { type CommandContext, type CommandSpec, NIL, CACHE_MISS, OK, ONE_KEY, type Reply } from "../types.ts";
 import { dumpValue } from "./dump.ts";
 import { RESTORE_OPCODE } from "./limits.ts";
 import { migratedKeys } from "./migrate.ts";
@@ -73,7 +73,7 @@ function* restoreInSteps(context: CommandContext, slot: Slot, args: Args): Gener
   return OK;
 }
 
-function restore(context: CommandContext, slot: Slot, args: Args): Reply | typeof NOT_RESIDENT {
+function restore(context: CommandContext, slot: Slot, args: Args): Reply | typeof CACHE_MISS {
   const { slices } = context;
   const steps = slices?.steps ?? restoreInSteps(context, slot, args);
   for (;;) {
@@ -81,7 +81,7 @@ function restore(context: CommandContext, slot: Slot, args: Args): Reply | typeo
     if (step.done === true) return step.value;
     if (slices?.stop(context.workLeft) !== true) continue;
     slices.steps = steps;
-    return NOT_RESIDENT;
+    return CACHE_MISS;
   }
 }
 

@@ -2,8 +2,8 @@ import fc from "fast-check";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { latin1, latin1Bytes } from "../../../base/index.ts";
 import { scaled } from "../../../base/testing/scale.ts";
-import { bytesFrom, listpack, mutated, rdbString, sealed } from "../../../rdb/testing/payloads.ts";
-import { NOT_RESIDENT, type Reply } from "../index.ts";
+import { bytesFrom, listpack, mutated, rdbString, withTrailer } from "../../../rdb/testing/payloads.ts";
+import { CACHE_MISS, type Reply } from "../index.ts";
 import { RedisOracle, redisVersion, valkeyVersion } from "../testing/redis.ts";
 import { Rows, shown } from "../testing/rows.ts";
 import { estimatedRestoredBytes } from "./limits.ts";
@@ -96,8 +96,8 @@ test("the estimate for a payload of a few kilobytes does not make RESTORE an exp
   const text = many(1_000, (n) => `m${(n * 7_919) % 10_007}`);
   const stream = dumpOf(built(LARGE[4] as Case), "dump", "k");
   for (const payload of [
-    sealed(bytesFrom(0, rdbString(text))),
-    sealed(bytesFrom(20, listpack(...text.split(" ")))),
+    withTrailer(bytesFrom(0, rdbString(text))),
+    withTrailer(bytesFrom(20, listpack(...text.split(" ")))),
     stream,
   ]) {
     expect(estimatedRestoredBytes(payload)).toBeGreaterThan(text.length);
@@ -138,7 +138,7 @@ test("the options of RESTORE, and expiry by log time", () => {
   expect(restore(rows, payload, "0", "replace", "idletime", "1", "freq", "1")).toMatch(/syntax error/);
   expect(restore(rows, payload, "-1")).toMatch(/Invalid TTL/);
   expect(restore(rows, payload.with(3, 0x55), "0", "replace")).toMatch(/version or checksum are wrong/);
-  expect(restore(rows, sealed(payload.subarray(0, -10), 16), "0", "replace")).toMatch(/version or checksum are wrong/);
+  expect(restore(rows, withTrailer(payload.subarray(0, -10), 16), "0", "replace")).toMatch(/version or checksum are wrong/);
   expect(rows.ask("hlen k")).toBe("2");
   expect(restore(rows, payload, "900", "replace", "absttl")).toBe("OK");
   expect(rows.ask("exists k")).toBe("0");
@@ -146,7 +146,7 @@ test("the options of RESTORE, and expiry by log time", () => {
   expect(restore(rows, payload)).toBe("OK");
   expect(rows.ask("hlen k")).toBe("1");
   rows.absent.add("k");
-  expect(rows.run("restore", "k", "0", payload, "replace")).toBe(NOT_RESIDENT);
+  expect(rows.run("restore", "k", "0", payload, "replace")).toBe(CACHE_MISS);
 });
 
 test.each([
@@ -160,7 +160,7 @@ test.each([
   ["bytes follow the end", bytesFrom(0, 1, "ab")],
   ["values of modules are not supported", bytesFrom(7, 0)],
 ])("RESTORE rejects a payload in which %s", (what, body) => {
-  expect(restore(new Rows(), sealed(body))).toMatch(new RegExp(`Bad data format: .*${what}`));
+  expect(restore(new Rows(), withTrailer(body))).toMatch(new RegExp(`Bad data format: .*${what}`));
 });
 
 test("a small payload cannot make RESTORE build more than it is charged for", () => {
@@ -174,7 +174,7 @@ test("a small payload cannot make RESTORE build more than it is charged for", ()
   let work = 0;
   const rows = Object.assign(new Rows(), { charge: (bytes: number) => (work += bytes) < 2_000_000 });
   expect(body.length).toBeLessThan(20_000);
-  expect(rows.run("restore", "k", "0", sealed(body))).toBe(NOT_RESIDENT);
+  expect(rows.run("restore", "k", "0", withTrailer(body))).toBe(CACHE_MISS);
   expect(work).toBeLessThan(2_200_000);
   expect(rows.rows.size).toBe(0);
 });
@@ -193,7 +193,7 @@ function fuzz(payloads: readonly Uint8Array[], version: number): void {
   fc.assert(
     fc.property(mutated(payloads.map((payload) => payload.subarray(0, -10))), (body) => {
       rows.ask("del k");
-      const reply = restore(rows, sealed(body, version));
+      const reply = restore(rows, withTrailer(body, version));
       if (reply !== "OK") {
         expect([reply, rows.rows.size]).toEqual([expect.stringMatching(/Bad data format/), 0]);
         return;

@@ -3,7 +3,7 @@ import { groupId, isInAnySlots, latin1Bytes, SLOT_COUNT } from "../../../base/in
 import { denialOf, readUser } from "../../acl/index.ts";
 import { ScriptTexts, ShardScripts } from "../../scripting/index.ts";
 import { testEngine } from "../../scripting/testing/engine.ts";
-import { type CommandSpec, commandByName, NOT_RESIDENT, type ShardOf, validateCommand } from "../index.ts";
+import { type CommandSpec, commandByName, CACHE_MISS, type ShardOf, validateCommand } from "../index.ts";
 import { Rows } from "../testing/rows.ts";
 
 function parsed(line: string): [CommandSpec, Uint8Array[]] {
@@ -56,7 +56,7 @@ test("a long weight counts toward the memory limit each time that it is read", (
   });
   rows.run("set", "wx", "w".repeat(100_000));
   rows.run("rpush", "l", ...Array.from({ length: 50 }, () => "x"));
-  expect(rows.run("sort", "l", "by", "w*")).toBe(NOT_RESIDENT);
+  expect(rows.run("sort", "l", "by", "w*")).toBe(CACHE_MISS);
 });
 
 test("a script looks at all slots only once, however often it sorts", () => {

@@ -20,7 +20,7 @@ import {
   type CommandSpec,
   commandByName,
   doubleText,
-  NOT_RESIDENT,
+  CACHE_MISS,
   type Reply,
   type RowChange,
   type RowEdit,
@@ -131,7 +131,7 @@ export class Rows implements CommandContext {
   }
 
   /** Validates and runs a command as a node does, except that all keys count as being in one slot. */
-  run(name: string, ...args: readonly (string | Uint8Array)[]): Reply | typeof NOT_RESIDENT {
+  run(name: string, ...args: readonly (string | Uint8Array)[]): Reply | typeof CACHE_MISS {
     const bytes = args.map((arg) => (typeof arg === "string" ? latin1Bytes(arg) : arg));
     const spec = shardCommandOf(commandByName(latin1Bytes(name)) as CommandSpec, bytes);
     const admitted = validateCommand(spec, bytes, undefined, this.level < LEVEL_3 ? this.level : undefined);
@@ -139,10 +139,10 @@ export class Rows implements CommandContext {
     this.#values = spec.keysIn !== undefined ? undefined : new Set(valueKeysOf(spec, bytes).map(latin1));
     this.scripts.begin(false);
     const at = typeof admitted === "number" ? admitted : slot(0);
-    const reply = spec.run?.(this, at, bytes) as Reply | typeof NOT_RESIDENT;
-    if (reply !== NOT_RESIDENT) this.scripts.commit();
+    const reply = spec.run?.(this, at, bytes) as Reply | typeof CACHE_MISS;
+    if (reply !== CACHE_MISS) this.scripts.commit();
     this.#values = undefined;
-    if (reply !== NOT_RESIDENT && reply.type !== "error" && !spec.replies.includes(reply.type)) {
+    if (reply !== CACHE_MISS && reply.type !== "error" && !spec.replies.includes(reply.type)) {
       throw new Error(`${name} does not declare the reply type ${reply.type}`);
     }
     return reply;
@@ -152,7 +152,7 @@ export class Rows implements CommandContext {
   ask(line: string): string {
     const [name, ...args] = line.split(" ");
     const reply = this.run(name as string, ...args);
-    if (reply === NOT_RESIDENT) throw new Error(`${line}: a row is not in memory`);
+    if (reply === CACHE_MISS) throw new Error(`${line}: a row is not in memory`);
     return shown(reply);
   }
 }

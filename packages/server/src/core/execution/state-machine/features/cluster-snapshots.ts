@@ -1,5 +1,5 @@
 import { DATABASES } from "../../../base/index.ts";
-import { bulk, NOT_RESIDENT, OK, type Reply } from "../../commands/index.ts";
+import { bulk, CACHE_MISS, OK, type Reply } from "../../commands/index.ts";
 import {
   SHARD_SNAPSHOT_CODEC,
   SNAPSHOT_STEP_CODEC,
@@ -47,16 +47,16 @@ export class ClusterSnapshotFeature implements ShardFeature<"snapshot"> {
     );
   }
 
-  #apply(step: SnapshotStep): Reply | typeof NOT_RESIDENT {
+  #apply(step: SnapshotStep): Reply | typeof CACHE_MISS {
     const reply = step.action === SnapshotAction.take ? this.#lock(step) : OK;
-    if (reply !== NOT_RESIDENT && reply.type !== "error") this.#steps.push(step);
+    if (reply !== CACHE_MISS && reply.type !== "error") this.#steps.push(step);
     return reply;
   }
 
-  #lock({ id }: SnapshotStep): Reply | typeof NOT_RESIDENT {
+  #lock({ id }: SnapshotStep): Reply | typeof CACHE_MISS {
     const lock: Lock = { batch: id, keys: [], isWholeShard: true, listed: [] };
     const reply = this.#participant.lock(lock, LOCK_CODEC.encode(lock));
-    if (reply === NOT_RESIDENT || reply.type === "error") return reply;
+    if (reply === CACHE_MISS || reply.type === "error") return reply;
     const { keyspace, context, counts, databases, ownership } = this.#state;
     const keyCounts = Array.from({ length: DATABASES }, (_, database) => counts.keysIn(databases.numberOf(database)));
     const part = { group: keyspace.group, logTimeMs: context.nowMs, slots: ownership.report.owned, keyCounts };

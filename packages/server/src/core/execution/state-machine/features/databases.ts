@@ -23,10 +23,10 @@ export function swapDatabases(
   { databases, context, ownership }: CommandState,
   one: number,
   other: number,
-  place: number,
+  lsn: number,
 ): void {
   ownership.cancelImport();
-  databases.swap(one, other, place, context.level);
+  databases.swap(one, other, lsn, context.level);
   context.watch?.allWritten();
 }
 
@@ -36,11 +36,11 @@ export function swapDatabases(
  */
 export const databaseFeature = (state: CommandState): ShardFeature<"swap" | "flush"> => ({
   operations: {
-    swap({ args }, place) {
+    swap({ args }, lsn) {
       if (state.participant.held !== undefined) return NEEDS_COORDINATOR;
       const [one, other] = args[0] as Uint8Array;
       state.context.reports.observer?.allChanged();
-      swapDatabases(state, one as number, other as number, place);
+      swapDatabases(state, one as number, other as number, lsn);
       return OK;
     },
     flush({ slot }) {

@@ -6,7 +6,7 @@ import {
   EXPIRED_FIELDS,
   NEEDS_COORDINATOR,
   NO_EVENTS,
-  NOT_RESIDENT,
+  CACHE_MISS,
   OK,
   prefetchExpiredFields,
 } from "../../commands/index.ts";
@@ -46,19 +46,19 @@ export function expiryFeature(state: ShardState): ShardFeature<"time" | "expireK
         if (state.ownership.excludes(slot)) return OK;
         if (state.participant.held?.blocksKey(slot, args[0] as Uint8Array) === true) return NEEDS_COORDINATOR;
         context.begin(limits);
-        const run = () => (context.deleteIfExpired(slot, args[0] as Uint8Array) ? OK : NOT_RESIDENT);
+        const run = () => (context.deleteIfExpired(slot, args[0] as Uint8Array) ? OK : CACHE_MISS);
         // The recorder emits `expired` itself, for any command that removes an expired row.
         return context.reports.runOperation(context, { run, events: NO_EVENTS }, slot);
       },
-      expireFields({ slot, args }, place) {
+      expireFields({ slot, args }, lsn) {
         if (state.ownership.excludes(slot)) return OK;
         const [key, fieldsMax] = args as [Uint8Array, Uint8Array];
-        context.version = place;
+        context.version = lsn;
         context.begin(limits);
         context.locks = state.participant.held;
         const run = () => deleteExpiredFields(context, slot, key, new ByteReader(fieldsMax).u32());
         const reply = context.reports.runOperation(context, { run, events: EXPIRED_FIELDS }, slot);
-        return reply === NOT_RESIDENT ? context.outcomeOfAbort() : reply;
+        return reply === CACHE_MISS ? context.outcomeOfAbort() : reply;
       },
     },
     leaderJobs: (node, replica) => [

@@ -1,5 +1,5 @@
 import { mark } from "../../../base/index.ts";
-import { NOT_RESIDENT, OK } from "../../commands/index.ts";
+import { CACHE_MISS, OK } from "../../commands/index.ts";
 import { NO_LIMITS } from "../command-limits.ts";
 import {
   InternalRequest,
@@ -23,7 +23,7 @@ export const pageGcFeature = ({ context, participant }: ShardState): ShardFeatur
       // A handover has read the queue, and relies on it and on the pages staying as they are.
       if (participant.held?.range !== undefined) return OK;
       context.begin(NO_LIMITS);
-      return context.pages.collectSome() ? OK : NOT_RESIDENT;
+      return context.pages.collectSome() ? OK : CACHE_MISS;
     },
   },
   save: ({ put }) => context.pages.writeChanges(put),

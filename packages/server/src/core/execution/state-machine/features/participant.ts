@@ -1,6 +1,6 @@
 import { batchWorkOf, DATABASES, handlingWorkOf, mark, slot as toSlot } from "../../../base/index.ts";
 import type { FoundKey } from "../../../storage/store/index.ts";
-import { bulk, errorReply, NEEDS_COORDINATOR, NOT_RESIDENT, type Reply, versionOf } from "../../commands/index.ts";
+import { bulk, errorReply, NEEDS_COORDINATOR, CACHE_MISS, type Reply, versionOf } from "../../commands/index.ts";
 import { updateTo } from "../../scripting/index.ts";
 import type { CommandState } from "../command-state.ts";
 import type { CommandView } from "../entry.ts";
@@ -26,7 +26,7 @@ import type { SessionFeature } from "./sessions.ts";
 import { type SlotMoveFeature } from "./slot-moves.ts";
 
 type Operation = "lock" | "prepare" | "prepareGrowing" | "finish";
-type Result = Reply | typeof NOT_RESIDENT;
+type Result = Reply | typeof CACHE_MISS;
 
 const OUTDATED = errorReply("CONFLICT", "the batch has been finished, or another one holds locks");
 const YES = bulk(VOTE_CODEC.encode({ isYes: true, answered: [] }).slice());
@@ -56,7 +56,7 @@ export class ParticipantFeature implements ShardFeature<Operation>, CommandGuard
     },
     prepare: (command) => this.#onPrepare(command),
     prepareGrowing: (command) => this.#onPrepare(command),
-    finish: ({ args }, place) => withDecoded(FINISH_CODEC, args[0] as Uint8Array, (one) => this.finish(one, place)),
+    finish: ({ args }, lsn) => withDecoded(FINISH_CODEC, args[0] as Uint8Array, (one) => this.finish(one, lsn)),
   };
 
   #onPrepare({ args }: CommandView): Result {
@@ -90,7 +90,7 @@ export class ParticipantFeature implements ShardFeature<Operation>, CommandGuard
     const lists: (readonly FoundKey[] | null)[] = [];
     for (const database of lock.listed) {
       const keys = context.keysOf(databases.slotIn(database, toSlot(0)));
-      if (context.keysNeeded !== undefined) return NOT_RESIDENT;
+      if (context.keysNeeded !== undefined) return CACHE_MISS;
       lists.push(keys ?? null);
     }
     const held = this.#join(lock.batch);
@@ -109,7 +109,7 @@ export class ParticipantFeature implements ShardFeature<Operation>, CommandGuard
     if (this.#state.participant.held?.prepared !== undefined) return YES;
     this.#state.context.meter.add(batchWorkOf(prepare.reads.length));
     const isUnchanged = this.areUnchanged(prepare.reads);
-    if (isUnchanged === undefined) return NOT_RESIDENT;
+    if (isUnchanged === undefined) return CACHE_MISS;
     if (!isUnchanged || this.mayHaveExpired(prepare) || !this.#moves.mayHandOver(prepare.changes)) {
       mark("participant: votes no");
       return NO;
@@ -121,7 +121,7 @@ export class ParticipantFeature implements ShardFeature<Operation>, CommandGuard
     return YES;
   }
 
-  finish({ upTo, committed, otherCommits = [] }: Finish, place: number): Result {
+  finish({ upTo, committed, otherCommits = [] }: Finish, lsn: number): Result {
     const { context, limits, participant } = this.#state;
     const { held } = participant;
     if (held !== undefined && compareBatchIds(held.id, upTo) <= 0) {
@@ -129,12 +129,12 @@ export class ParticipantFeature implements ShardFeature<Operation>, CommandGuard
         const { changes } = held.prepared;
         context.begin(limits);
         context.meter.add(batchWorkOf(changes.rows.length));
-        if (!applyChanges(this.#state, changes, place)) return NOT_RESIDENT;
+        if (!applyChanges(this.#state, changes, lsn)) return CACHE_MISS;
         for (const reply of changes.replies) this.#sessions.recordForClient(reply);
         this.#moves.handOver(changes);
         context.reports.committed(changes);
         participant.applied = held.id;
-        participant.appliedVersion = place;
+        participant.appliedVersion = lsn;
         participant.otherCommits = otherCommits;
       }
       participant.held = undefined;

@@ -1,5 +1,5 @@
 import { databaseOf, isInRange, mark } from "../../../base/index.ts";
-import { bulk, errorReply, NOT_RESIDENT, OK, type Reply } from "../../commands/index.ts";
+import { bulk, errorReply, CACHE_MISS, OK, type Reply } from "../../commands/index.ts";
 import { updateTo } from "../../scripting/index.ts";
 import type { CommandState } from "../command-state.ts";
 import type { ShardFeature } from "../feature.ts";
@@ -42,12 +42,12 @@ export class RecoveryFeature implements ShardFeature<"describe" | "reassign"> {
     return { finished, applied, otherCommits, prepared, ...ofSlots, ...ofLibraries };
   }
 
-  reassign({ finished, version, owned, libraries }: Reassignment): Reply | typeof NOT_RESIDENT {
+  reassign({ finished, version, owned, libraries }: Reassignment): Reply | typeof CACHE_MISS {
     const { context, counts, limits, ownership, participant } = this.#state;
     const isSame = compareBatchIds(finished, participant.finished) === 0 && version === ownership.report.version;
     if (!isSame || participant.held !== undefined) return CHANGED;
     context.begin(limits);
-    if (!this.leaveGarbageOutside(owned)) return NOT_RESIDENT;
+    if (!this.leaveGarbageOutside(owned)) return CACHE_MISS;
     mark("recovery: slots reassigned");
     ownership.reassign(owned);
     if (libraries !== undefined) this.#state.libraries.update(libraries);

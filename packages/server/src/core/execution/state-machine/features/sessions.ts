@@ -1,7 +1,7 @@
 import { assert, LEVEL_3, type Slot, type SlotRange, utf8 } from "../../../base/index.ts";
 import { LARGE_REPLY_LIMITS, type LargeReplyLimits } from "../../admission/index.ts";
 import { errorReply, integer, needsCoordinator, OK, type Reply, replyBytes } from "../../commands/index.ts";
-import { PLACES } from "../applied.ts";
+import { LSNS_PER_ENTRY } from "../applied.ts";
 import {
   CLIENT_SESSION_LIMITS,
   type ClientSessionLimits,
@@ -58,13 +58,13 @@ export class SessionFeature implements ShardFeature<Operation>, CommandGuard {
   }
 
   readonly operations: ShardFeature<Operation>["operations"] = {
-    sessionOpen: ({ args: [base] }, place) => {
-      assert(this.#state.applied.commandsApplied < PLACES, "an entry has fewer commands than places");
+    sessionOpen: ({ args: [base] }, lsn) => {
+      assert(this.#state.applied.commandsApplied < LSNS_PER_ENTRY, "an entry has fewer commands than LSNs");
       const { nowMs } = this.#state.context;
       const openedMs = this.#level.current >= LEVEL_3 ? nowMs : 0;
-      if (base !== undefined) return this.#ofClients.open(place, decodeSessionNumber(base), openedMs);
-      this.#ofNodes.open(place, nowMs);
-      return integer(place);
+      if (base !== undefined) return this.#ofClients.open(lsn, decodeSessionNumber(base), openedMs);
+      this.#ofNodes.open(lsn, nowMs);
+      return integer(lsn);
     },
     sessionClose: ({ args }) => {
       const [id, base] = numbersIn(args);

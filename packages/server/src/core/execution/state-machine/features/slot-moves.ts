@@ -1,6 +1,6 @@
 import { DATABASES, databaseOf, hashSlotOf, inDatabase, isInRange, mark, type SlotRange } from "../../../base/index.ts";
 import type { RowNeed } from "../../../storage/store/index.ts";
-import { bulk, errorReply, NEEDS_COORDINATOR, NOT_RESIDENT, OK, type Reply } from "../../commands/index.ts";
+import { bulk, errorReply, NEEDS_COORDINATOR, CACHE_MISS, OK, type Reply } from "../../commands/index.ts";
 import { updateTo } from "../../scripting/index.ts";
 import type { CommandState } from "../command-state.ts";
 import type { CommandView } from "../entry.ts";
@@ -41,8 +41,8 @@ export class SlotMoveFeature implements ShardFeature<Operation>, CommandGuard, S
   }
 
   readonly operations: ShardFeature<Operation>["operations"] = {
-    importRows: (command, place) => this.#onImport(command, place),
-    importRowsGrowing: (command, place) => this.#onImport(command, place),
+    importRows: (command, lsn) => this.#onImport(command, lsn),
+    importRowsGrowing: (command, lsn) => this.#onImport(command, lsn),
     seal: ({ args }) =>
       withDecoded(SEAL_CODEC, args[0] as Uint8Array, (wanted) =>
         (this.isEmpty || !wanted.isSealed) && this.seal.set(wanted) ? OK : NOT_SEALED,
@@ -54,9 +54,9 @@ export class SlotMoveFeature implements ShardFeature<Operation>, CommandGuard, S
     return owned.length === 0 && foreign.length === 0 && this.#state.participant.held === undefined;
   }
 
-  #onImport({ args }: CommandView, place: number): Reply | typeof NOT_RESIDENT {
+  #onImport({ args }: CommandView, lsn: number): Reply | typeof CACHE_MISS {
     return withDecoded(TRANSFER_STEP_CODEC, args[0] as Uint8Array, (step) =>
-      withDecoded(CHANGES_CODEC, args[1] as Uint8Array, (changes) => this.importRows(step, changes, place)),
+      withDecoded(CHANGES_CODEC, args[1] as Uint8Array, (changes) => this.importRows(step, changes, lsn)),
     );
   }
 
@@ -79,7 +79,7 @@ export class SlotMoveFeature implements ShardFeature<Operation>, CommandGuard, S
 
   // --- The destination
 
-  importRows(step: TransferStep, changes: ShardChanges, place: number): Reply | typeof NOT_RESIDENT {
+  importRows(step: TransferStep, changes: ShardChanges, lsn: number): Reply | typeof CACHE_MISS {
     const { context, limits, participant } = this.#state;
     const { ownership } = this;
     // The rows must stay as they are from the vote for a handover until its end.
@@ -93,7 +93,7 @@ export class SlotMoveFeature implements ShardFeature<Operation>, CommandGuard, S
     if (step.chunk === progress.chunks + 1) {
       context.begin(limits);
       const rows = { ...NO_CHANGES, rows: changes.rows, values: changes.values };
-      if (!applyChanges(this.#state, rows, place)) return NOT_RESIDENT;
+      if (!applyChanges(this.#state, rows, lsn)) return CACHE_MISS;
       ownership.countChunk(progress);
       if (step.isCleanup && step.isFinal) ownership.endCleanup(progress.range);
     }

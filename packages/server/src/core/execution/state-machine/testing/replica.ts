@@ -217,9 +217,9 @@ export class Replica {
   }
 
   /** A command that runs again because the power failed says what it said. */
-  #said(place: string, reply: string): void {
-    expect(this.replies.get(place) ?? reply).toBe(reply);
-    this.replies.set(place, reply);
+  #said(position: string, reply: string): void {
+    expect(this.replies.get(position) ?? reply).toBe(reply);
+    this.replies.set(position, reply);
   }
 
   #next(all: readonly Entry[]): Entry | undefined {

@@ -9,16 +9,16 @@ import { ScriptAction, type ScriptChange, type ShardChanges } from "./changes.ts
  * Applies a committed batch's changes to keys, scripts and functions, all at once. No limit applies, because other shards have
  * applied their part. Returns false, without effect, if rows that it replaces are not in memory.
  */
-export function applyChanges(state: CommandState, changes: ShardChanges, place: number): boolean {
+export function applyChanges(state: CommandState, changes: ShardChanges, lsn: number): boolean {
   const { context, databases, texts } = state;
   const rows = changes.rows.map(
     ({ slot, key, row }): RowChange => ({
       slot: databases.storedSlotOf(slot),
       key,
-      row: row && newRow(row.kind, row.expiresAtMs, place, row.payload),
+      row: row && newRow(row.kind, row.expiresAtMs, lsn, row.payload),
     }),
   );
-  if (!context.areResident(rows)) return false;
+  if (!context.areCached(rows)) return false;
   for (const database of changes.flushes) flushDatabase(state, databases.numberOf(database));
   for (const { slot: given, valueId, pages, unlinked } of changes.values) {
     const slot = databases.storedSlotOf(given);
@@ -26,7 +26,7 @@ export function applyChanges(state: CommandState, changes: ShardChanges, place: 
     context.pages.unlink(slot, valueId, unlinked);
   }
   context.install(rows);
-  for (const [one, other] of changes.swaps) swapDatabases(state, one, other, place);
+  for (const [one, other] of changes.swaps) swapDatabases(state, one, other, lsn);
   for (const change of changes.scripts) applyScriptChange(texts, change);
   if (changes.libraries !== undefined) state.libraries.update(changes.libraries);
   return true;

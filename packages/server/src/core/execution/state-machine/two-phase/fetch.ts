@@ -1,7 +1,7 @@
 import { EMPTY_BYTES, HEAD_VALUE_BYTES_MAX, type Slot } from "../../../base/index.ts";
 import { idOf } from "../../../storage/btree/index.ts";
 import { newRow, RowKind } from "../../../storage/store/index.ts";
-import { bulk, NOT_RESIDENT, type Reply, versionOf } from "../../commands/index.ts";
+import { bulk, CACHE_MISS, type Reply, versionOf } from "../../commands/index.ts";
 import type { CommandState } from "../command-state.ts";
 import { FETCH_REPLY_CODEC, type Fetch, type FetchedKey, type KeyQuery } from "./fetch-format.ts";
 import type { NumberedPage } from "./wire.ts";
@@ -23,14 +23,14 @@ export class FetchRun {
     this.#state = state;
   }
 
-  run(fetch: Fetch): Reply | typeof NOT_RESIDENT {
+  run(fetch: Fetch): Reply | typeof CACHE_MISS {
     const { applied, context, texts } = this.#state;
     const keys: FetchedKey[] = [];
     for (const query of fetch.keys) {
       if (this.#isFull()) break;
       keys.push(this.#fetchKey(query));
     }
-    if (context.missing.length > 0) return NOT_RESIDENT;
+    if (context.missing.length > 0) return CACHE_MISS;
     const scripts = fetch.scripts.map(({ sha, hasText }) => {
       const text = texts.get(sha) ?? null;
       return text !== null && hasText ? EMPTY_BYTES : text;

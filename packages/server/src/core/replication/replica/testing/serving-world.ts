@@ -188,7 +188,7 @@ export class ServingWorld {
 
   /** A page of all keys, of which only the number is noted. */
   page(stale = false): void {
-    const args = encodeKeyPageRequest({ place: 0, toSlot: slot(16383), keysMax: 10, pattern: undefined });
+    const args = encodeKeyPageRequest({ cursorId: 0, toSlot: slot(16383), keysMax: 10, pattern: undefined });
     const complete = (reply: Reply): void => {
       this.answered.push(`page=${decodeKeyPageReply(reply)?.keys.length}`);
     };

@@ -117,7 +117,7 @@ export class ShardReplica {
   }
 
   page(at: number, request: Partial<KeyPageRequest> = {}): KeyPageReply & { readonly texts: string[] } {
-    const whole: KeyPageRequest = { place: 0, toSlot: slot(16383), keysMax: 10, pattern: undefined, ...request };
+    const whole: KeyPageRequest = { cursorId: 0, toSlot: slot(16383), keysMax: 10, pattern: undefined, ...request };
     const page = decodeKeyPageReply(this.read(KEY_PAGE, at, encodeKeyPageRequest(whole)).reply);
     if (page === undefined) throw new Error("no page of keys");
     return { ...page, texts: page.keys.map((key) => Buffer.from(key).toString("latin1")) };
@@ -126,8 +126,8 @@ export class ShardReplica {
   /** Every key, page by page. */
   keys(keysMax = 1_000): string[] {
     const found: string[] = [];
-    for (let at = { slot: slot(0), place: 0 }; ; ) {
-      const page = this.page(at.slot, { place: at.place, keysMax });
+    for (let at = { slot: slot(0), cursorId: 0 }; ; ) {
+      const page = this.page(at.slot, { cursorId: at.cursorId, keysMax });
       found.push(...page.texts);
       if (page.next === undefined) return found;
       at = page.next;

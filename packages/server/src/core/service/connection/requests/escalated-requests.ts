@@ -1,6 +1,6 @@
 import { type GroupId, mark } from "../../../base/index.ts";
 import { errorReply, NIL } from "../../../execution/commands/index.ts";
-import { NO_CHAIN } from "../../../execution/state-machine/index.ts";
+import { NO_PIPELINE } from "../../../execution/state-machine/index.ts";
 import { InFlightRequest, type ReplyEntry } from "./in-flight-request.ts";
 import type { ReplyQueue } from "./reply-queue.ts";
 import type { ShardOrder } from "./shard-order.ts";
@@ -13,7 +13,7 @@ const OVERTAKEN = errorReply(
 /**
  * Sends the requests of one connection that shards have escalated on to the coordinator, in the order of the commands.
  *
- * A shard that has escalated a write also escalates the later writes of its chain, and the later reads of an escalated read
+ * A shard that has escalated a write also escalates the later writes of its pipeline, and the later reads of an escalated read
  * are repeated. The connection must start nothing while `count` is above 0. When everything in flight has been answered
  * or escalated, the escalated requests are therefore the last ones of their shards, and can run again without reordering.
  */
@@ -52,7 +52,7 @@ export class EscalatedRequests {
     this.count -= due.length;
     for (const request of due) {
       request.isEscalated = false;
-      request.chain = NO_CHAIN;
+      request.pipelineId = NO_PIPELINE;
       this.#order.moveToCoordinator(request);
       if (overtaken.has(request)) {
         mark("connection: escalated request overtaken");
@@ -92,7 +92,7 @@ const isRunning = ({ reply, isEscalated, droppedBytes }: InFlightRequest): boole
 
 /**
  * Returns the escalated writes that can no longer run in order, because a later write to their shard may have taken
- * effect. A shard can forget a broken chain, and the outcome of a write can be unknown.
+ * effect. A shard can forget an escalated pipeline, and the outcome of a write can be unknown.
  *
  * Writes in a client's own session have no guaranteed order, so they never fail for this reason.
  */
@@ -101,8 +101,8 @@ function overtakenAmong(requests: readonly InFlightRequest[]): Set<InFlightReque
   const written = new Set<GroupId>();
   for (let at = requests.length - 1; at >= 0; at -= 1) {
     const request = requests[at] as InFlightRequest;
-    const { group, reply, chain, isEscalated, origin } = request;
-    if (reply !== undefined && chain !== NO_CHAIN) written.add(group);
+    const { group, reply, pipelineId, isEscalated, origin } = request;
+    if (reply !== undefined && pipelineId !== NO_PIPELINE) written.add(group);
     if (isEscalated && origin === undefined && written.has(group)) overtaken.add(request);
   }
   return overtaken;

@@ -1,7 +1,7 @@
 import { assert, type GroupId, META_GROUP, type Slot } from "../../../base/index.ts";
 import type { User } from "../../../execution/acl/index.ts";
 import { type CommandSpec, needsCoordinator, type Reply, replyBytes } from "../../../execution/commands/index.ts";
-import { type CommandOrigin, NO_CHAIN, type WriterId } from "../../../execution/state-machine/index.ts";
+import { type CommandOrigin, NO_PIPELINE, type WriterId } from "../../../execution/state-machine/index.ts";
 import { type CostedRequest, NO_SCRIPT } from "../../dispatch/index.ts";
 import { type CommandStatistics, recordReply, type Sender, type TimedRequest } from "../../statistics/index.ts";
 import type { TrackedRead } from "../../tracking/index.ts";
@@ -54,8 +54,8 @@ export class InFlightRequest extends ReplyEntry implements CostedRequest, TimedR
   /** The shard of `slot`, or COORDINATOR. */
   group: GroupId;
   readonly write: boolean;
-  /** The id shared by pipelined writes, so that a shard that escalates one also escalates the rest (`Request.chain`). */
-  chain: number = NO_CHAIN;
+  /** The id shared by pipelined writes, so that a shard that escalates one also escalates the rest (`Request.pipelineId`). */
+  pipelineId: number = NO_PIPELINE;
   /** The result of `scriptIdOf` for a script, or of `combinedScriptId` for the scripts of a transaction. */
   script: number = NO_SCRIPT;
   /** While this request is in flight, the connection sends nothing to another shard: see `ShardOrder`. */

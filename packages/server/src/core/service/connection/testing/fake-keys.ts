@@ -50,9 +50,9 @@ export function keysReply(node: NodeApi, rows: Map<string, Row>, request: Reques
       if (page === undefined) return array([]);
       const first = hashSlotOf(request.slot);
       const inOrder = keys.map((key) => ({ key, slot: slotOf(key) })).sort((a, b) => a.slot - b.slot);
-      const behind = inOrder.filter(({ slot }) => slot >= first && slot <= page.toSlot).slice(page.place);
+      const behind = inOrder.filter(({ slot }) => slot >= first && slot <= page.toSlot).slice(page.cursorId);
       const found = behind.slice(0, page.keysMax);
-      const next = behind.length > found.length ? { slot: first, place: page.place + found.length } : undefined;
+      const next = behind.length > found.length ? { slot: first, cursorId: page.cursorId + found.length } : undefined;
       return encodeKeyPageReply({ keys: found.map(({ key }) => latin1Bytes(key)), examined: found.length, next });
     }
     default:

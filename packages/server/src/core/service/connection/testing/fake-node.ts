@@ -31,7 +31,7 @@ import {
   type LargeReplyLimits,
   ReplyMemory,
 } from "../../../execution/admission/index.ts";
-import { type CommandContext, movedReply, NOT_RESIDENT, OK, type Reply } from "../../../execution/commands/index.ts";
+import { type CommandContext, movedReply, CACHE_MISS, OK, type Reply } from "../../../execution/commands/index.ts";
 import { MapPages } from "../../../execution/commands/testing/map-pages.ts";
 import { databaseIn, keyIn, keysInMap, nameOf } from "../../../execution/commands/testing/names.ts";
 import { testScripts } from "../../../execution/scripting/testing/scripts.ts";
@@ -408,7 +408,7 @@ export class FakeNode implements NodeApi {
     this.#version += 1;
     this.#scripts.begin(request.spec.flags.includes("readonly"));
     const reply = request.spec.run?.(this.#context, request.slot, request.args);
-    if (reply === undefined || reply === NOT_RESIDENT) throw new Error("a Map holds every row");
+    if (reply === undefined || reply === CACHE_MISS) throw new Error("a Map holds every row");
     this.#scripts.commit();
     request.complete(reply);
   }

@@ -253,8 +253,8 @@ export class Transactions implements HeldTransaction {
     const watches = this.#watches;
     const route = dispatcher.routeUnsplit(transactions.watch, args, client.database, client);
     if (typeof route !== "number" && !(route instanceof Coordinated)) return route;
-    const place = { key: args[0] as Uint8Array, slot: typeof route === "number" ? route : route.slot };
-    const crossKey = dispatcher.mayCoordinate(client) ? undefined : watches.crossKeyError(place, this.#shardOf);
+    const location = { key: args[0] as Uint8Array, slot: typeof route === "number" ? route : route.slot };
+    const crossKey = dispatcher.mayCoordinate(client) ? undefined : watches.crossKeyError(location, this.#shardOf);
     const refusal = crossKey ?? watches.limitError(args.length, node.requestLimits);
     // An earlier WATCH that is still in flight may fail, and then this WATCH no longer conflicts with it.
     if (refusal !== undefined) return watches.isInFlight ? undefined : refusal;

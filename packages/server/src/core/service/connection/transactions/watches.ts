@@ -15,7 +15,7 @@ import {
   crossKeyError,
   type ErrorReply,
   err,
-  type KeyPlace,
+  type KeyLocation,
   OK,
   type Reply,
   type ShardOf,
@@ -78,7 +78,7 @@ class WatchedKeys {
   confirm(reply: Reply): void {
     const numbers = reply.type === "array" ? numbersOf(reply.items) : [];
     const [since, moves] = numbers.slice(this.keys.length + 1);
-    // The place says nothing about a key that exists now, and that may be deleted again before EXEC.
+    // The LSN says nothing about a key that exists now, and that may be deleted again before EXEC.
     const isCreated = this.watched?.some(({ version }, at) => version === 0 && numbers[at] !== 0);
     // The shard aborts it and not this node, because a retry with SHERD.ONCE must still find its cached reply.
     if (isCreated || since === 0 || since !== this.absentSince || moves !== this.#moves) {
@@ -178,14 +178,14 @@ export class Watches {
   }
 
   /** The location of the first key of each WATCH in each shard. */
-  get locations(): KeyPlace[] {
+  get locations(): KeyLocation[] {
     return this.#parts.map(({ keys, slot }) => ({ key: keys[0] as Uint8Array, slot }));
   }
 
   /** Returns an error if one command cannot use this key together with the watched ones. */
-  crossKeyError(place: KeyPlace, shardOf: ShardOf | undefined): Reply | undefined {
+  crossKeyError(lsn: KeyLocation, shardOf: ShardOf | undefined): Reply | undefined {
     const [first] = this.#parts;
-    return first && crossKeyError({ key: first.keys[0] as Uint8Array, slot: first.slot }, place, shardOf);
+    return first && crossKeyError({ key: first.keys[0] as Uint8Array, slot: first.slot }, lsn, shardOf);
   }
 
   /** Returns an error if this many more keys cannot be watched. */

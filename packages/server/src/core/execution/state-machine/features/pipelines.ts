@@ -1,0 +1,71 @@
+import { ByteWriter, mark, u32At } from "../../../base/index.ts";
+import { NEEDS_COORDINATOR, needsCoordinator, type Reply } from "../../commands/index.ts";
+import { type CommandView, NO_PIPELINE } from "../entry.ts";
+import type { CommandGuard, ShardFeature, ShardState, SystemRowWriter } from "../feature.ts";
+
+/**
+ * The number of escalated pipelines that a shard remembers. It decides how entries are applied, so it must be the same on all
+ * replicas for ever. A pipeline matters only until its writes in flight have been applied, and a node has at most 8,192.
+ */
+const ESCALATED_PIPELINES_MAX = 16_384;
+
+/** The system row with the escalated pipelines: a u32 for each, oldest first. */
+const ROW = "pipelines";
+
+/**
+ * Keeps the order of a connection's pipelined writes, which share a pipeline id. A write that the shard escalates runs later
+ * on the coordinator, so the shard must not run the writes after it. The shard therefore remembers the id, and
+ * escalates the later writes that carry it. The connection then continues with a new id.
+ *
+ * The guard must come after that of the sessions, so that a retry gets its stored reply, and before any guard that
+ * escalates commands.
+ */
+export class PipelineOrderFeature implements ShardFeature, CommandGuard {
+  readonly operations: ShardFeature["operations"] = {};
+  readonly guard: CommandGuard = this;
+  readonly #pipelinesMax: number;
+  readonly #escalated: Set<number> = new Set();
+  /** The same pipelines as a ring buffer. Once it is full, the oldest one is at `#oldest`. */
+  readonly #ring: number[] = [];
+  #oldest = 0;
+  #isDirty = false;
+
+  constructor({ keyspace }: Pick<ShardState, "keyspace">, pipelinesMax: number = ESCALATED_PIPELINES_MAX) {
+    this.#pipelinesMax = pipelinesMax;
+    const row = keyspace.system(ROW);
+    if (row !== undefined) for (let at = 0; at < row.length; at += 4) this.#remember(u32At(row, at));
+  }
+
+  before({ pipelineId }: CommandView): Reply | undefined {
+    if (this.#ring.length === 0 || pipelineId === NO_PIPELINE || !this.#escalated.has(pipelineId)) return undefined;
+    mark("pipeline: later write escalated");
+    return NEEDS_COORDINATOR;
+  }
+
+  after({ pipelineId }: CommandView, reply: Reply): void {
+    if (pipelineId === NO_PIPELINE || !needsCoordinator(reply)) return;
+    this.#remember(pipelineId);
+    this.#isDirty = true;
+  }
+
+  #remember(pipelineId: number): void {
+    this.#escalated.add(pipelineId);
+    if (this.#ring.length < this.#pipelinesMax) {
+      this.#ring.push(pipelineId);
+      return;
+    }
+    mark("pipeline: forgotten");
+    this.#escalated.delete(this.#ring[this.#oldest] as number);
+    this.#ring[this.#oldest] = pipelineId;
+    this.#oldest = (this.#oldest + 1) % this.#pipelinesMax;
+  }
+
+  save({ put }: SystemRowWriter): void {
+    if (!this.#isDirty) return;
+    this.#isDirty = false;
+    const { length } = this.#ring;
+    const out = new ByteWriter(4 * length);
+    for (let at = 0; at < length; at += 1) out.u32(this.#ring[(this.#oldest + at) % length] as number);
+    put(ROW, out.view());
+  }
+}
