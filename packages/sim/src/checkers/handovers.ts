@@ -12,7 +12,7 @@ export interface Handover {
   readonly moment: number;
 }
 
-/** From `lsn` on, a shard owns the range, or no longer. */
+/** From `lsn` on, a shard either owns the range or no longer owns it. */
 interface Step {
   readonly lsn: Lsn;
   readonly range: SlotRange;
@@ -28,9 +28,9 @@ export const acquiredRangeOf = ({ acquisition }: ShardChanges): SlotRange | unde
   acquisition && { from: acquisition.slots[0]?.from ?? 0, to: acquisition.slots.at(-1)?.to ?? -1 };
 
 /**
- * A model of who owns each slot, which reads only committed entries. A batch must take a range from its owner and give the
- * same range to one other shard, so that no slot has two owners or none. Every replica must agree with the model at its
- * own log position, and may write only to the slots that it owns there.
+ * A model of who owns each slot, which reads only committed entries. A batch must take a range from its owner and give
+ * the same range to one other shard, so that no slot has two owners or none. Every replica must agree with the model at
+ * its own log position, and may write only to the slots that it owns there.
  */
 export class Handovers {
   readonly all: Handover[] = [];

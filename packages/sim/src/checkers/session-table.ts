@@ -77,7 +77,7 @@ interface Group {
   readonly clients: ClientSessionModel;
   /** The client commands of each entry, in order, by entry index. */
   readonly commands: Map<number, readonly Logged[]>;
-  /** The pipelines of the commands that were referred to the coordinator. */
+  /** The pipeline ids of the commands that were escalated to the coordinator. */
   readonly referred: Set<number>;
   /** Where each number of a client's session has run. */
   readonly places: Map<string, Lsn>;
@@ -233,7 +233,10 @@ export class SessionTable {
   }
 }
 
-/** A command that is due may still be refused before it runs: in an escalated pipeline, or if a batch has taken its number. */
+/**
+ * A command that is due may still be refused before it runs: if its pipeline has been escalated, or if a batch has
+ * taken its number.
+ */
 function mustRun(
   { referred, sharesSessions, movesSlots }: Group,
   { isDue, mayBeDropped, pipelineId, number }: Logged,

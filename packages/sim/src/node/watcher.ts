@@ -9,8 +9,8 @@ import type { RaftWatcher } from "./observed-raft.ts";
 export const LSNS_PER_ENTRY = 8192;
 
 /**
- * A command's log position: entry index × `LSNS_PER_ENTRY` + position in the entry. At format level 1, a whole entry is one
- * step and has the position of its first command.
+ * A command's log sequence number (LSN): entry index × `LSNS_PER_ENTRY` + position in the entry. At format level 1, a
+ * whole entry is one step and has the LSN of its first command.
  */
 export type Lsn = number;
 

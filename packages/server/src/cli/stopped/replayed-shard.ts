@@ -44,7 +44,9 @@ export class ReplayedShard {
     });
   }
 
-  /** Applies all entries of the log, also those that are not known to be committed, because they may be acknowledged. */
+  /**
+   * Applies all entries of the log, also those that are not known to be committed, because they may be acknowledged.
+   */
   async replay(isStopped: () => boolean): Promise<void> {
     const { node, keyspace, last } = this.replica;
     const { applied } = this.machine;

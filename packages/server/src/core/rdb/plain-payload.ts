@@ -43,7 +43,9 @@ export interface PlainSize {
   readonly bytes: number;
 }
 
-/** Adds up the lengths in a payload without decoding it. Returns undefined for another encoding or a malformed payload. */
+/**
+ * Adds up the lengths in a payload without decoding it. Returns undefined for another encoding or a malformed payload.
+ */
 export function sizeOfPlainPayload(payload: Uint8Array): PlainSize | undefined {
   const type = payload[0];
   const isString = type === Type.string;

@@ -134,8 +134,8 @@ export class ReplyMemory {
   }
 
   /**
-   * A read that has waited since `sinceMs` is postponed, and its client will send it again. Without its position it would
-   * start at the end of the queue each time, and starve.
+   * A read that has waited since `sinceMs` is postponed, and its client will send it again. The client keeps its
+   * position in the queue, because the read would otherwise start at the end each time, and starve.
    */
   keepQueuePosition(client: unknown, sinceMs: number): void {
     const earliestMs = Math.min(sinceMs, this.#queuePositions.get(client)?.sinceMs ?? sinceMs);

@@ -105,6 +105,8 @@ export interface LibraryStore {
   read(slot: Slot): Libraries | undefined;
   /** Reads the libraries in order to replace them. Only the coordinator can do that. */
   readToReplace(): Libraries | undefined;
-  /** Locks all shards, unless they have these libraries. After false, the handler must return `CACHE_MISS`. */
+  /**
+   * Locks all shards, unless they have these libraries. If this returns false, the handler must return `CACHE_MISS`.
+   */
   replace(libraries: Libraries): boolean;
 }

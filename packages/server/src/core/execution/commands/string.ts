@@ -24,6 +24,11 @@ import {
   ZERO,
 } from "./types.ts";
 
+/**
+ * A handler returns CACHE_MISS, without changing anything, if a lookup returns undefined because the key's row (its
+ * record in the storage engine) is not in memory. The handler runs again when the row has been fetched. `context.get`
+ * and `context.head` return null for a key that does not exist. `context.head` reads only the row's metadata.
+ */
 type HandlerResult = Reply | typeof CACHE_MISS;
 
 /** Runs SET with options. This is a separate function so that plain SET allocates nothing for options. */

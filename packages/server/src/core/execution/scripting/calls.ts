@@ -62,7 +62,9 @@ const NOT_FROM_SCRIPT = err("This Redis command is not allowed from script");
 const NO_WRITES = err("Write commands are not allowed from read-only scripts.");
 const NOT_LOCAL = err("Script attempted to access a non local key in a cluster node");
 
-/** In a script, blocking commands behave as if they had timed out. Below level 3, a stream read gets this error instead. */
+/**
+ * In a script, blocking commands behave as if they had timed out. Below level 3, a stream read gets this error instead.
+ */
 const blockOption = (name: Uint8Array): ErrorReply =>
   err(`${quoted(name)} command is not allowed with BLOCK option from scripts`);
 
@@ -316,7 +318,9 @@ const TOO_LARGE_TO_PUBLISH = err(
 const mayBlock = ({ name, blocks }: CommandSpec): boolean =>
   blocks !== undefined || name === "wait" || name === "waitaof";
 
-/** WAIT and WAITAOF return at once. They count no replica, because every replica must give the script the same reply. */
+/**
+ * WAIT and WAITAOF return at once. They count no replica, because every replica must give the script the same reply.
+ */
 function waitReply(args: readonly Uint8Array[]): Reply {
   const counts = args.slice(0, -1);
   if (counts.some((count) => parseInt64(count) === undefined)) return NOT_AN_INTEGER;

@@ -20,8 +20,9 @@ const FORMAT = 1;
 const FORMAT_WITHIN = 2;
 
 /**
- * The log sequence number (LSN) of a command is its position in the log: entry index × LSNS_PER_ENTRY + position in the entry. Session ids are
- * LSNs, and so are row versions from level 2 on. That makes them unique in the group without a counter.
+ * The log sequence number (LSN) of a command is the index of its Raft entry × LSNS_PER_ENTRY + its position in that
+ * entry. Session ids are LSNs, and so are row versions from level 2 on. That makes them unique in the group without a
+ * counter.
  */
 export const LSNS_PER_ENTRY = 8192;
 

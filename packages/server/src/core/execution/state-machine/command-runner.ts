@@ -13,11 +13,14 @@ const ARGUMENT_WORK_BYTES = 4_096;
 
 export type RunnableSpec = CommandSpec & Required<Pick<CommandSpec, "run">>;
 
-/** Runs the clients' commands of a Raft log entry on the shard's rows, one at a time. */
+/** Runs the client commands in a Raft entry, one at a time, on the shard's rows (the storage engine's records). */
 export class CommandRunner {
   readonly level1: Level1Check;
   readonly transactions: TransactionSlicer;
-  /** The work that commands have counted against their limits. The apply loop resets it whenever it reads the clock. */
+  /**
+   * The work, measured in bytes, that commands have done since the apply loop last read the clock. The apply loop
+   * resets this count.
+   */
   workBytes = 0;
   readonly #state: CommandState;
 
@@ -29,14 +32,15 @@ export class CommandRunner {
   }
 
   /**
-   * Runs one command. Returns CACHE_MISS if the command needs a row that is not in the cache. The
+   * Runs one command. Returns CACHE_MISS, without any effect, if the command needs a row that is not in the cache. The
    * caller then fetches the row and runs the command again.
    */
   run(spec: RunnableSpec, command: CommandView, index: Index, position: number): Reply | typeof CACHE_MISS {
     const { context, databases, limits, scripts } = this.#state;
     if (context.level === LEVEL_1) return this.#runAtLevel1(spec, command, index, position);
     const slot = databases.storedSlotOf(command.slot);
-    // This number is the command's log sequence number (LSN), which is unique and the same on all replicas.
+    // The version of the rows that the command writes is its log sequence number (LSN), which is unique and the same on
+    // all replicas.
     context.version = index * LSNS_PER_ENTRY + position;
     context.seed = (index * LSNS_PER_ENTRY + position) | 0;
     context.begin(limits);
@@ -59,6 +63,7 @@ export class CommandRunner {
     return reply;
   }
 
+  /** Runs a command by the rules of format level 1, the first version of the log and storage formats. */
   #runAtLevel1(spec: RunnableSpec, { slot, args }: CommandView, index: Index, position: number): Reply {
     const { context } = this.#state;
     if (this.level1.refuses(position)) return VALUES_TOO_LARGE;

@@ -24,8 +24,8 @@ export class Databases {
   /** The LSN of the last SWAPDB that this process has applied. */
   swappedAt = 0;
   /**
-   * By the store's number: the LSN of the last SWAPDB that moved the database at level 3, or 0. WATCH depends on it,
-   * so it is stored.
+   * For each database, by its number in the store: the LSN of the last SWAPDB that moved the database at level 3, or 0.
+   * WATCH depends on it, so it is stored.
    */
   readonly #lastSwaps: number[] = new Array<number>(DATABASES).fill(0);
 

@@ -31,8 +31,8 @@ export interface ShardFeature<Operation extends ShardOperation = never> {
 }
 
 /**
- * Applies one log operation. `lsn` is its log sequence number (see `LSNS_PER_ENTRY`). If the handler needs rows that are not
- * in memory, it must return CACHE_MISS before it changes anything, and it is called again when they have been
+ * Applies one log operation. `lsn` is its log sequence number (see `LSNS_PER_ENTRY`). If the handler needs rows that
+ * are not in memory, it must return CACHE_MISS before it changes anything, and it is called again when they have been
  * fetched.
  */
 export type OperationHandler = (command: CommandView, lsn: number) => Reply | typeof CACHE_MISS;

@@ -1,21 +1,24 @@
 /**
- * The state machine of a shard. It applies entries to the rows and produces the replies. `shard-state-machine.ts` is
- * the apply loop, and `features/` holds the replicated features, each with its log operations, stored state and leader
- * jobs (`feature.ts`).
+ * The state machine of a shard. It applies Raft entries to the rows (the storage engine's records) and produces the
+ * replies. `shard-state-machine.ts` is the apply loop, and `features/` holds the replicated features, such as expiry
+ * and sessions. Each feature brings its own log operations (internal commands in the Raft log), stored state, and
+ * background jobs that run on the leader (`feature.ts`).
  *
  * Invariants
  * - The same entries give the same rows and replies on every replica. Applying uses no clock, no randomness and no
- *   setting. It asks the node only for the cluster's first assignment of slots, which never changes.
- * - A command is atomic. Its rows, its session, the key counts and the applied position change within one event of the
- *   node, so a flush holds all of it or nothing. At format level 1 the whole entry is atomic.
+ *   setting. The state machine asks the node only for the cluster's initial assignment of slots, which never changes.
+ * - A command is atomic. Its rows, its session, the key counts and the applied position change without yielding to the
+ *   event loop, so a flush to the storage engine contains all of these changes or none. At format level 1 (the first
+ *   version of the log and storage formats), the whole entry is atomic.
  * - An entry is applied by the rules of the format level that was in force before the entry.
- * - A command is charged for every row that it touches, so its cost does not depend on what is cached.
+ * - Every row that a command touches is charged, that is, counted against the command's limits, whether or not the row
+ *   was cached. A command therefore reaches its limits at the same point on every replica.
  * - A retried command, with the same session and sequence number, takes effect once.
- * - A failed command has an error reply like any other reply. An entry that cannot be decoded stops the replica and is
- *   never skipped.
+ * - A command that fails produces an error reply, and the next command is applied as usual. An entry that cannot be
+ *   decoded stops the replica and is never skipped.
  *
- * This folder does not fetch rows (it reports the missing ones and is called again), know Raft roles, or talk to
- * clients.
+ * This folder does not fetch rows: it reports the missing ones and is called again when they are in memory. It knows
+ * nothing of Raft roles, and does not talk to clients.
  */
 
 export {

@@ -37,8 +37,8 @@ export const KEY_PAGE: CommandSpec = read("keys.page", Opcode.keyPage);
 /** Returns the number of keys in the shard. */
 export const SHARD_KEYS: CommandSpec = read("keys.shard", Opcode.shardKeys);
 /**
- * Returns the number of keys in the request's slot. With `encodeLastSlot` as its argument it counts on up to that slot, as
- * far as the shard owns them, and returns the count and the next slot.
+ * Returns the number of keys in the request's slot. With `encodeLastSlot` as its argument it counts on up to that slot,
+ * as far as the shard owns them, and returns the count and the next slot.
  */
 export const SLOT_KEYS: CommandSpec = read("keys.slot", Opcode.slotKeys);
 /** Returns a random key of the shard, or nil. */

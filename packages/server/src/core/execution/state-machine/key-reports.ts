@@ -17,9 +17,13 @@ interface RecordingContext extends CommandContext {
   events: KeyEvents | undefined;
 }
 
-/** Reports a shard's changes to the node: as keyspace notifications, and as invalidations. Nothing here is replicated. */
+/**
+ * Reports a shard's changes to the node: as keyspace notifications, and as invalidations. Nothing here is replicated.
+ */
 export class KeyReports {
-  /** Only the replica that proposed an entry sends its events and its scripts' messages, so that happens at most once. */
+  /**
+   * Only the replica that proposed an entry sends its events and its scripts' messages, so that happens at most once.
+   */
   isProposer = false;
   observer: ChangeObserver | undefined;
   /** The writer of the command that is being applied. It is set only while there is an observer. */
@@ -66,8 +70,8 @@ export class KeyReports {
   }
 
   /**
-   * A batch of the coordinator is reported when it is prepared. From then on reads of its keys wait for the outcome, and
-   * its clients may get their replies before this shard learns it.
+   * A batch of the coordinator is reported when it is prepared. From then on reads of its keys wait for the outcome,
+   * and its clients may get their replies before this shard learns it.
    */
   prepared({ rows, writers, flushes, swaps }: ShardChanges): void {
     const { observer } = this;

@@ -52,8 +52,8 @@ import { type LockCheck } from "./two-phase/held-batch.ts";
 import { isStillReferenced, valuesIn } from "./value-references.ts";
 
 /**
- * How many rows of unknown size a command fetches at once with their values. For further rows it first fetches only the
- * metadata, which has the length, because the values together could exceed the command's limit.
+ * A command fetches at most this many rows of unknown size with their values, which together could otherwise exceed its
+ * limit. For further rows it first fetches only the metadata (`RowHead`), which includes the value's length.
  */
 const COMMAND_WHOLE_ROWS: number = COMMAND_VALUES_BYTES_MAX / VALUE_BYTES_MAX;
 
@@ -64,20 +64,18 @@ const LOST_PAGE = err(
 type Counts = Pick<KeyCounts, "change" | "changeExpiring" | "changeHashesWithTtls" | "keysIn">;
 
 /**
- * A command's view of the rows. It hides expired keys, maintains the key counts, records the rows that are not cached
- * (in memory), and charges the command's work, that is, counts it against the command's limits. Expiry is judged by log
- * time (the highest leader timestamp applied so far), and for a read also by the leader's clock. Once a command exceeds
- * a limit, every row looks absent from memory, so the command ends without effect. A large value is stored in pages.
- * The row under its key, the head row, holds the value id by which those pages are named.
+ * A command's view of the rows (the storage engine's records) in one replica's `Keyspace`. It hides expired keys,
+ * maintains the key counts, records cache misses, and *charges* work, that is, counts it against the command's limits.
+ * Once a limit is exceeded, every lookup acts as a cache miss, so the command ends without effect.
+ *
+ * Keys expire by *log time*, the highest leader timestamp applied so far. A read also uses the leader's clock. A large
+ * value is stored in pages. The row under its key, the *head row*, holds the value id that identifies those pages.
  */
 export class RowContext extends CommandBudget implements CommandContext, PageBudget, SlicedContext {
   nowMs = 0;
   version = 0;
   level: Level = LEVEL_1;
-  /**
-   * The read has met a row that has expired by the leader's clock but not by log time. Its reply must wait until log
-   * time has caught up.
-   */
+  /** The read saw a key that has expired by the leader's clock only. Its reply must wait for log time to catch up. */
   undecided = false;
   /** The command's look-ups that found a key, and those that did not. */
   found = 0;
@@ -86,9 +84,9 @@ export class RowContext extends CommandBudget implements CommandContext, PageBud
   expiredRemoved = 0;
   /** The rows that the command needs and that are not in memory. */
   missing: RowNeed[] = [];
-  /** The lists of all keys that were read for the command, by the number that the store uses for the database. */
+  /** For commands such as KEYS: all keys of a database, by the database's number in the store. */
   readonly keyLists: Map<number, readonly FoundKey[]> = new Map();
-  /** The command needs all keys of the database with this store number, and they have not been read yet. */
+  /** Set to a database's number in the store if the command needs all of its keys and `keyLists` lacks them. */
   keysNeeded: number | undefined;
   readonly scripts: Scripts;
   readonly pages: ShardPages;
@@ -108,7 +106,7 @@ export class RowContext extends CommandBudget implements CommandContext, PageBud
   history: ShardKeyHistory | undefined;
   slices: SlicedTransaction | undefined;
   #logTimeMs = 0;
-  /** The reply of a command that has been ended without effect for another reason than a limit. */
+  /** The error of a command that was aborted for a reason other than a limit. */
   #failure: Reply | undefined;
   /** During `install`, replaced values keep their pages. */
   #isInstalling = false;
@@ -117,7 +115,7 @@ export class RowContext extends CommandBudget implements CommandContext, PageBud
   #lastSlot: Slot = 0 as Slot;
   #last: Row | null | undefined = undefined;
   #lastAddress = 0;
-  /** During `change`: the values that the new rows hold, as `valuesIn` names them. Their pages must not be freed. */
+  /** During `change`: the ids (see `valuesIn`) of the values that the new rows refer to. Their pages must stay. */
   #retainedIds: ReadonlySet<string> | undefined;
 
   constructor(
@@ -234,7 +232,7 @@ export class RowContext extends CommandBudget implements CommandContext, PageBud
     return (isElsewhere || this.locks?.blocksKey(slot, key) === true) && this.referToCoordinator();
   }
 
-  /** An expired row needs no fetch of its value. */
+  /** Handles a row whose value is not in memory: queues a fetch, unless the key is known to be absent or expired. */
   #withoutValue(slot: Slot, key: Uint8Array): null | undefined {
     const head = this.#keyspace.head(slot, key);
     if (head === null || (head !== undefined && !this.isUnexpired(head.expiresAtMs))) {
@@ -245,7 +243,7 @@ export class RowContext extends CommandBudget implements CommandContext, PageBud
       if (this.chargeValue(key, head.payload.length, databaseOf(slot)))
         this.missing.push({ slot, key: this.latin1(key) });
     } else {
-      // The row's length is unknown. Only the first few such rows are fetched whole, and the others head first.
+      // The row's length is unknown. Only the first few such rows are fetched whole (see COMMAND_WHOLE_ROWS).
       const need = { slot, key: this.latin1(key) };
       this.missing.push(this.missing.length < COMMAND_WHOLE_ROWS ? need : { ...need, headOnly: true });
     }
@@ -328,10 +326,13 @@ export class RowContext extends CommandBudget implements CommandContext, PageBud
     return this.#hasExpired(expiresAtMs) ? "expired" : "present";
   }
 
-  /** Call before the change. Installed rows have been reported with their prepare, or are copies that a move makes. */
+  /**
+   * Call before a change. Rows from `install` invalidate no client caches: they were reported in the prepare phase of
+   * their two-phase commit, or are unchanged copies from a slot migration.
+   */
   #report(slot: Slot, key: Uint8Array, exists: boolean): void {
     this.events?.changing(slot, key, exists);
-    // A write may remove an expired value, and its own client must be told of that too.
+    // A write may remove an expired value, and then even the writer's own cache must be invalidated.
     if (!this.#isInstalling) this.reports.observer?.changed(key, this.hasSeenExpiry ? NO_WRITER : this.reports.writer);
   }
 
@@ -355,11 +356,11 @@ export class RowContext extends CommandBudget implements CommandContext, PageBud
     // A row without an expiry time has neither pages nor fields with a TTL, so its value need not be read.
     const beforeMs =
       oldExpiresAtMs > 0 ? this.#releaseOldValue(slot, key, id === 0 ? undefined : row.payload, before) : 0;
-    // A copied collection has an id even without pages, so reserve it. Format level 2 wrongly allocates it again.
+    // A copied collection has an id even without pages, so reserve the id. Format level 2 has a bug and reuses it.
     if (id !== 0 && this.level >= LEVEL_3) this.pages.consumeId(id);
     if (beforeMs !== nextExpiryMs) this.#setFieldExpiry(slot, key, beforeMs, nextExpiryMs);
-    // The key index flags only keys with a TTL. NEVER_MS sets that flag, so that a later SET or DEL reads this row
-    // first and frees its pages.
+    // The in-memory index of all keys flags those with a TTL, and only their rows are read before a SET or DEL. A value
+    // with pages or field TTLs needs that read for its cleanup, so it gets the sentinel expiry time NEVER_MS.
     const needsReadBeforeReplace = row.expiresAtMs === 0 && (id !== 0 || nextExpiryMs !== 0);
     this.#keyspace.put(slot, key, needsReadBeforeReplace ? withExpiry(row, NEVER_MS) : row);
     this.history?.stored(slot, key);
@@ -470,7 +471,10 @@ export class RowContext extends CommandBudget implements CommandContext, PageBud
     this.#isInstalling = false;
   }
 
-  /** This charges nothing, because a replica that runs the whole transaction in one time slice never calls it. */
+  /**
+   * Whether the rows to change are in memory. This method charges no work, because all replicas must charge the same,
+   * and a replica that runs a whole transaction in one time slice never calls it.
+   */
   areCached(changes: Iterable<RowChange>): boolean {
     let areCached = true;
     for (const { slot: given, key } of changes) {

@@ -78,7 +78,7 @@ const mergedOperations = <Feature extends ShardFeature>(
 ): Record<OperationsOf<Feature>, OperationHandler> =>
   Object.assign({}, ...features.map(({ operations }) => operations));
 
-/** The list of a shard's features. It does not compile unless every operation in `ShardOpcode` has a handler. */
+/** Creates a shard's features. This function does not compile unless every operation in `ShardOpcode` has a handler. */
 function featuresOf(state: CommandState, limits: ShardLimits): Features {
   const { texts, libraries } = state;
   const sessions = new SessionFeature(state, state.level, limits);
@@ -111,8 +111,11 @@ function featuresOf(state: CommandState, limits: ShardLimits): Features {
 }
 
 /**
- * The state machine of a shard. This class is the apply loop: it hands each command of an entry to a feature or to
- * `CommandRunner`.
+ * The state machine of a shard. This class is the apply loop: it hands each command of a Raft entry to `CommandRunner`
+ * if it is a client's command, and otherwise to a feature (a replicated module, such as expiry or sessions).
+ *
+ * Commands work on rows (the storage engine's records) in the replica's `Keyspace`. A command that needs a row that is
+ * not in memory returns CACHE_MISS without effect, and runs again when the row has been fetched.
  */
 export class ShardStateMachine implements StateMachine {
   readonly applied: AppliedState;
@@ -125,7 +128,7 @@ export class ShardStateMachine implements StateMachine {
   readonly #guards: readonly CommandGuard[];
   readonly #runner: CommandRunner;
   readonly #clockCheckBytes: number;
-  /** Holds the next command of the open entry. */
+  /** Holds the next command of the open entry (`#open`). */
   readonly #decoder: EntryDecoder = new EntryDecoder();
   /** The entry that has been partly applied. */
   #open: Index = NO_ENTRY;
@@ -134,8 +137,8 @@ export class ShardStateMachine implements StateMachine {
   #restarts: Restarts | undefined;
 
   /**
-   * Loads the state from the system rows. `statistics` is shared by all shards of a node. Without `dependencies`, no
-   * scripts run.
+   * Loads the state from the system rows, which hold the shard's metadata, such as its applied index and its sessions.
+   * `statistics` is shared by all shards of a node. Without `dependencies`, no scripts run.
    */
   constructor(
     env: Env,
@@ -157,7 +160,8 @@ export class ShardStateMachine implements StateMachine {
     counts.load(keyspace.systemNames(""), row);
     databases.load(row(Databases.row));
     texts.load(keyspace.systemNames(ScriptTexts.rowPrefix), row);
-    // After a move, the shard knows only whether a slot is its own. META_GROUP then stands for any other shard.
+    // Once slots have moved between shards, this shard knows only whether it owns a slot, and not which other shard
+    // does. META_GROUP, which owns no slots, then serves as a placeholder for "another shard".
     const shardOf = (slot: Slot) =>
       ownership.hasMoved ? (ownership.excludes(slot) ? META_GROUP : keyspace.group) : firstOwnerOf(slot);
     const scripts = new ShardScripts(
@@ -223,7 +227,7 @@ export class ShardStateMachine implements StateMachine {
     return this.#features.sessions.size;
   }
 
-  /** Pages are waiting for garbage collection. */
+  /** The pages of deleted or replaced large values are waiting for garbage collection. */
   get hasUnlinkedPages(): boolean {
     return this.#state.context.pages.hasUnlinkedPages;
   }
@@ -263,7 +267,7 @@ export class ShardStateMachine implements StateMachine {
     context.reports.isProposer = replies !== undefined;
     this.#runner.transactions.pause = pause;
     const nowMs = Math.max(applied.logTimeMs, this.#decoder.logTimeMs);
-    // Reads share the context, so it is set up again each time the entry continues.
+    // Reads use the same context between time slices, so the context is set up again each time the entry continues.
     context.setClock(nowMs, nowMs);
     context.level = this.level;
     if (context.level === LEVEL_1) {
@@ -324,13 +328,20 @@ export class ShardStateMachine implements StateMachine {
     return undefined;
   }
 
-  /** A transaction that resumes no longer knows whether it has seen an expired key, so its own client is told too. */
+  /**
+   * Returns the id of the client that sent the next command, so that CLIENT TRACKING NOLOOP can skip that client's
+   * invalidation. A transaction that resumes after a pause no longer knows whether it has seen an expired key. It
+   * therefore gets NO_WRITER, and its own client receives the invalidation too.
+   */
   #nextWriter(replies: ReplySink | undefined): WriterId {
     if (this.#runner.transactions.isSuspended) return NO_WRITER;
     return replies?.writerAt?.(this.applied.commandsApplied) ?? NO_WRITER;
   }
 
-  /** Runs a command. If it was aborted for missing rows before, this run may read them with blocking reads. */
+  /**
+   * Runs a command. If an earlier run was aborted by a cache miss, this run may read missing rows synchronously from
+   * the storage engine.
+   */
   #attempt(command: CommandView, entry: Entry): Reply | typeof CACHE_MISS {
     const reply =
       this.#restarts === undefined ? this.#runGuarded(command, entry) : this.#rerun(command, entry, this.#restarts);
@@ -375,7 +386,7 @@ export class ShardStateMachine implements StateMachine {
     return this.#runner.run(this.#specOf(command.opcode, entry), command, entry.index, position);
   }
 
-  /** Serving blocked clients may run reads, which change the shared context, so it is restored afterwards. */
+  /** Serving blocked clients may run reads, which change the shared context, so the context is restored afterwards. */
   #wakeBlockedClients(watch: KeyWatch, { opcode }: CommandView, replies: ReplySink | undefined): void {
     const { context } = this.#state;
     const { nowMs, level } = context;
@@ -390,6 +401,7 @@ export class ShardStateMachine implements StateMachine {
     if (replies !== undefined) this.#state.statistics.expired += this.#state.context.expiredRemoved;
   }
 
+  /** Called when a flush begins. Writes the in-memory metadata to the system rows, so that the flush includes it. */
   freeze(): void {
     const { keyspace, counts } = this.#state;
     const put = (name: string, bytes: Uint8Array): void => keyspace.putSystem(name, bytes);

@@ -7,10 +7,13 @@ import type { EntryBatch } from "./batches.ts";
 import type { Proposals } from "./proposals.ts";
 import type { NodeServices, ReplicaView } from "./types.ts";
 
-/** Fetching this many rows takes longer than a tick. */
+/** Fetching this many rows (records) from the storage engine takes longer than one tick of the node's timer. */
 const LONG_FETCH_ROWS = 4_096;
 
-/** Applies committed entries to one state machine, command by command. */
+/**
+ * Applies committed entries to one state machine, command by command. The work is done in time slices, so that it does
+ * not block the event loop. A `Keyspace` holds the rows of one replica.
+ */
 export class Applier {
   readonly #node: NodeServices;
   readonly #replica: ReplicaView;
@@ -75,8 +78,8 @@ export class Applier {
 
   /**
    * Drops all queued entries, including the rest of a partly applied one, because the Raft core has accepted a snapshot
-   * that includes them. The old rows serve until the snapshot is durable, but the core uses the snapshot's
-   * configuration at once, and a queued configuration change would corrupt it.
+   * that includes them. The old rows stay in use until the snapshot is durable. The core, however, switches to the
+   * snapshot's configuration at once, and applying a queued configuration change would corrupt that configuration.
    */
   supersede(): void {
     // An iteration runs the Raft core before it applies entries, and the core reports the result of `applyConfChange`
@@ -85,7 +88,10 @@ export class Applier {
     this.#queue.close();
   }
 
-  /** Hands the remaining entries to the vote-only state machine that replaces this one. */
+  /**
+   * Hands the remaining entries to a new state machine. This happens when the replica's rows are corrupt, and the
+   * replica continues only as a voter.
+   */
   continueWith(stateMachine: StateMachine): Applier {
     const next = new Applier(this.#node, this.#replica, this.#keyspace, stateMachine, this.#proposals);
     next.#currentIndex = this.#currentIndex;
@@ -116,7 +122,8 @@ export class Applier {
         mark("replica: applying waits for a flush");
         return false;
       }
-      // A pinned snapshot is waiting for a flush, which wakes this replica when it begins.
+      // A cluster snapshot, such as a backup, needs the next flush to capture the rows exactly as they are now. That
+      // flush wakes this replica when it begins.
       if (this.#replica.pinnedSnapshots.awaitsFlush) return false;
       const entry = this.#queue.next();
       if (entry === undefined) return false;
@@ -124,7 +131,8 @@ export class Applier {
         mark("replica: new leader waits for a lease to end");
         return false;
       }
-      // Entries can be a lot of work, so heartbeats and the node's other replicas run between time slices.
+      // Applying entries can take long, so the loop yields after each time slice. Heartbeats and the node's other
+      // replicas run between time slices.
       if (this.#apply(entry) && (this.#queue.length === 0 || !this.#isTimeSliceOver())) continue;
       if (this.#queue.next() === undefined) return false;
       this.#replica.wake();
@@ -143,7 +151,8 @@ export class Applier {
     if (this.#batch !== undefined) this.#batch.load = this.#node.slotLoad;
     this.#currentIndex = entry.index;
     if (entry.kind !== EntryKind.normal) {
-      // The index and the configuration must change atomically. A crash in between would repeat or skip the change.
+      // The applied index and the configuration must change atomically. A crash in between would repeat or skip the
+      // change.
       this.#confChange = entry;
       this.#node.raft.applyConfChange(group, entry);
       this.#replica.wake();

@@ -18,8 +18,9 @@ export const ENTRY_BYTES_TARGET: number = 256 * KIB;
 const ENTRY_COMMANDS_MAX = 4_096;
 
 /**
- * Fails a write that has had no effect. A forwarded write goes back to its sender instead, because a reply would
- * consume a sequence number that the state machine has never seen.
+ * Fails a write that has had no effect. A forwarded write goes back to its sender instead. After a reply, the sender
+ * would consider the write's sequence number used, although the state machine has never seen it, and the session would
+ * have a gap.
  */
 export function rejectUnproposed(request: Request, reply: Reply): void {
   if (request.returnToSender !== undefined) request.returnToSender();
@@ -30,17 +31,23 @@ export function rejectUnproposed(request: Request, reply: Reply): void {
 export class EntryBatch implements ReplySink {
   readonly data: Uint8Array;
   readonly requests: readonly Request[];
-  /** The size of the entry, plus the bytes that applying it may add to rows beyond that. */
+  /**
+   * The size of the entry plus its *growth*, which is the number of bytes that its commands may add to stored values
+   * beyond their own arguments. A SETRANGE at a high offset, for example, is short but can create a long value.
+   */
   readonly bytes: number;
-  /** The estimated cost of applying the entry beyond its bytes (see `estimatedCostOf`). */
+  /**
+   * The estimated cost of applying the entry: the bytes of the values that it loads and creates, apart from those that
+   * `bytes` already counts (see `estimatedCostOf`).
+   */
   readonly cost: number;
   /** The value of `BatchBuilder.cumulativeBytes` after the batch's last request. */
   readonly cumulativeBytes: number;
   /** The arrival time of the oldest request. */
   readonly arrivedMs: number;
   /**
-   * A write that is split over several entries. This entry either stores a part of it or runs it. Only the entry that
-   * runs it has a request.
+   * Set if the entry belongs to a large write, which is split over several entries. Each of them stores a part of the
+   * write, except the last, which runs the write. Only that last entry has a request.
    */
   readonly largeWrite: Rerouted | undefined;
   /** The position in the log. It is 0 until the Raft core has accepted the proposal. */
@@ -123,9 +130,13 @@ export class EntryBatch implements ReplySink {
   }
 }
 
-/** The clocks are read once per batch. Reading them for each write would cost as much as encoding it. */
+/** The clocks are read once per batch. Reading them for each write would cost as much as encoding the write. */
 export type Clocks = Pick<Env, "monotonicMs" | "wallMs">;
 
+/**
+ * The leader's timestamp for an entry. Replicas expire keys by the highest such timestamp that they have applied, which
+ * is called log time, so all of them agree on what has expired.
+ */
 export const logTimeOf = (clocks: Clocks): number => Math.max(0, Math.floor(clocks.wallMs()));
 
 /** Estimates the cost of applying a command (see `estimatedCostOf`). It is called once, when the command arrives. */
@@ -140,8 +151,8 @@ export class BatchBuilder {
   readonly #encoder: EntryEncoder = new EntryEncoder();
   #requests: Request[] = [];
   /**
-   * The bytes that the open batch may add to rows beyond its own size. They count because all of them are in memory
-   * after the entry.
+   * The growth of the open batch, which is the batch that still collects writes (see `EntryBatch.bytes`). Growth counts
+   * toward the size limit, because those bytes are all in memory once the entry has been applied.
    */
   #growth = 0;
   /** The estimated cost of the open batch. */

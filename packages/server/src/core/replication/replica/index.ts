@@ -6,18 +6,24 @@
  * - A write is acknowledged only after its entry has been applied here, and so after a quorum has it on disk.
  * - A request is rerouted only if it certainly has had no effect and will have none. An unknown outcome is reported as
  *   INDETERMINATE and is never retried.
- * - A read is served only when the replica has applied up to its read index. That is the commit index at some moment
- *   after the read arrived, when no newer leader can have replied to a client yet. The proof is a ReadIndex round, the
- *   term of the follower that forwarded the read (`confirmsLeader`), or a `ReadLease`.
- * - The writes of one connection keep their order: nothing is proposed while the outcome of a batch from an older term
- *   is unknown.
- * - An expensive read waits for admission after its ReadIndex round, so the wait can only make its state newer.
- * - Entries are applied in order, command by command. A command runs when its rows are in memory.
- * - Once the Raft core has accepted a snapshot, no entry that the snapshot includes is applied.
- * - The leader limits the memory and the work of applying an entry when it builds the entry.
+ * - A linearizable read is served only when the replica has applied all entries up to the *read index*, which is the
+ *   leader's commit index at some moment after the read arrived.
+ * - Before it serves such a read, the leader proves that no newer leader had replied to a client when the read arrived.
+ *   Any one of three proofs is enough. The first is a ReadIndex round. The second is that the follower that forwarded
+ *   the read was still in the leader's term, and the two form a quorum (`confirmsLeader`). The third is a valid
+ *   `ReadLease`.
+ * - The writes of one connection keep their order: nothing is proposed while the outcome of a batch (the writes of one
+ *   entry) from an older term is unknown.
+ * - An expensive read waits for admission control after its ReadIndex round. The wait can only make the data that it
+ *   reads newer, so the read stays linearizable.
+ * - Entries are applied in order, command by command. A command runs when the rows (the storage engine's records) that
+ *   it needs are in memory.
+ * - Once the Raft core (the consensus algorithm, without I/O) has accepted a snapshot, no entry that the snapshot
+ *   includes is applied.
+ * - When the leader builds an entry, it limits how much memory and work applying that entry will take.
  *
- * This folder does not find leaders (`leadership/` and `routing/` do). It does not tick or write the WAL: the node
- * does that for all of its replicas.
+ * This folder does not find leaders (`leadership/` and `routing/` do). It neither drives Raft's clock nor writes the
+ * WAL: the node does that for all of its replicas.
  */
 
 export { readAllKeys } from "./all-keys.ts";

@@ -111,7 +111,9 @@ export class KeyReads {
     else done(this.#countKeys(at, args[0]), false);
   }
 
-  /** The last slot up to `toSlot` to which the shard owns all slots from `slot` on. Undefined if it does not own `slot`. */
+  /**
+   * The last slot up to `toSlot` to which the shard owns all slots from `slot` on. Undefined if it does not own `slot`.
+   */
   #ownedUpTo(slot: Slot, toSlot: number): Slot | undefined {
     const ownership = this.#replica.stateMachine.slotSource?.ownership;
     let end = ownership?.hasMoved === true ? hashSlotOf(slot) : toSlot + 1;

@@ -24,9 +24,11 @@ const NOT_BEGUN: ErrorReply = {
 };
 
 /**
- * The writes of one replica, from their arrival until their outcome is known. Writes are collected in batches, and one
- * batch at a time is handed to the Raft core. The batch then has a position in the log and waits until that index is
- * applied.
+ * The writes of one replica, from their arrival until their outcome is known. Writes are collected in batches, and each
+ * batch becomes one Raft entry. One batch at a time is proposed to the Raft core. Once the core has accepted a batch,
+ * the batch has a log index and is *outstanding* until that index is applied.
+ *
+ * A *large write* is too big for one entry. Its parts are logged in several entries, and a final entry runs it.
  */
 export class Proposals {
   readonly #builder: BatchBuilder;
@@ -34,7 +36,8 @@ export class Proposals {
   readonly #largeLimits: LargeRequestLimits;
   /**
    * The batch that the Raft core has neither accepted nor dropped yet, with its proposal id. There is only one at a
-   * time. With two, a full core might drop the first and accept the second, which would reorder the writes.
+   * time. With two, a core that is at its limit of uncommitted entries might drop the first and accept the second,
+   * which would reorder the writes.
    */
   #proposing: { readonly proposalId: number; readonly batch: EntryBatch } | undefined;
   /** The batches that are in the log and not applied yet, in index order. */
@@ -47,8 +50,10 @@ export class Proposals {
   readonly #costMax: number;
 
   /**
-   * `lengthNow` is called only while every unapplied entry is one of this replica's batches. Only tests override the
-   * limits.
+   * `lengthNow` returns the length that a key's value has in the applied state. To estimate the cost of a new write,
+   * `LengthsInFlight` adds the most that this replica's unapplied batches can append to the value. The sum is an upper
+   * bound only if no unapplied entry comes from another leader, so `lengthNow` must return undefined where that
+   * matters. Only tests override the limits.
    */
   constructor(
     lengthNow: LengthNow,
@@ -67,7 +72,10 @@ export class Proposals {
     );
   }
 
-  /** `level` is the group's format level, which limits what the entry may contain. */
+  /**
+   * `level` is the group's format level (the version of its log and storage formats), which limits what the entry may
+   * contain.
+   */
   add(request: Request, args: readonly Uint8Array[], clocks: Clocks, level: Level): void {
     if (level >= LEVEL_3 && isLargeRequest(args, this.#largeLimits)) {
       this.#large.add({ request, args, arrivedMs: clocks.monotonicMs() });
@@ -206,7 +214,10 @@ export class Proposals {
     this.#applying = undefined;
   }
 
-  /** Large writes bypass the builder, so its count of bytes does not include them. */
+  /**
+   * Stops counting a batch that has been applied or lost as possible growth of values. Large writes bypass the builder,
+   * so they were never counted.
+   */
   #settle(batch: EntryBatch): void {
     if (batch.largeWrite === undefined) this.#lengths.settled(batch.cumulativeBytes);
   }
@@ -215,7 +226,7 @@ export class Proposals {
    * Fails the writes that arrived before `arrivedBeforeMs`, with a reply that says whether they may still take effect.
    */
   expire(arrivedBeforeMs: number): void {
-    // These were never proposed, because the store is full or earlier writes are in doubt.
+    // These were never proposed, because the memtable is full or the outcome of earlier writes is unknown.
     for (const batch of this.#builder.takeOlder(arrivedBeforeMs)) batch.rejectAll(NOT_BEGUN);
     this.#large.expire(arrivedBeforeMs, NOT_BEGUN);
     if (this.#applying !== undefined && this.#applying.arrivedMs < arrivedBeforeMs)

@@ -49,10 +49,7 @@ const STILL_LOCKED: Reply = errorReply(
 class PendingRead implements ScheduledWork {
   readonly read: Rerouted;
   readonly stale: boolean;
-  /**
-   * The LSN of the next command to apply, when the read first had to wait. From
-   * then on, later requests could overtake it.
-   */
+  /** The LSN that was next to be applied when the read first had to wait, and could first be overtaken. */
   since: number | undefined = undefined;
   /** Once the read has met a key that expired only by the clock, it judges expiry by this time at most. */
   clockMs: number | undefined = undefined;

@@ -32,6 +32,9 @@ export interface HostingNode extends NodeServices {
 /**
  * One member of a Raft group. This class follows the Raft role and the lifecycle, and connects the three parts that do
  * the work: `ReplicaRequests`, `ReplicaState` and `SnapshotTransfers`.
+ *
+ * A `Keyspace` holds the rows of one replica. A row is one record of the storage engine (LevelDB), such as a key with
+ * its value. The Raft core is the consensus algorithm itself, which does no I/O.
  */
 export class Replica implements ReplicaView, StateEvents {
   readonly group: GroupId;
@@ -42,7 +45,7 @@ export class Replica implements ReplicaView, StateEvents {
   role: Role = Role.follower;
   leader: ReplicaId = NO_REPLICA;
   term: Term = toTerm(0);
-  /** See `ReplicaView.committed`. It is 0 until the index has changed in this process. */
+  /** The commit index (see `ReplicaView.committed`). It is 0 until the Raft core first reports one in this process. */
   committed: Index = toIndex(0);
   /** The number of leader changes that this replica has seen. */
   leaderChanges = 0;
@@ -53,7 +56,7 @@ export class Replica implements ReplicaView, StateEvents {
   /** The highest index that all members are known to have. The WAL keeps later entries for the slower members. */
   heldByAll: Index = toIndex(0);
   /**
-   * How many configuration changes this process has applied. Together with the term it identifies the present
+   * How many configuration changes this process has applied. Together with the term, this count identifies the present
    * configuration.
    */
   configurations = 0;
@@ -104,8 +107,8 @@ export class Replica implements ReplicaView, StateEvents {
   }
 
   /**
-   * The corruption for which the rows were discarded, if any. Such a replica votes and keeps its log, but never leads
-   * or serves.
+   * The error that made the store discard this replica's corrupt rows, if any. The replica is then *vote-only*: it
+   * votes and keeps its log, but never leads or serves requests.
    */
   get corruption(): SherdError | undefined {
     return this.#state.keyspace.corruption;
@@ -126,7 +129,10 @@ export class Replica implements ReplicaView, StateEvents {
     this.#node.wake(this);
   }
 
-  /** Hands waiting requests to the Raft core. The node calls it once per iteration, before it runs the core. */
+  /**
+   * Hands waiting requests to the Raft core. The node calls this once per event-loop iteration, before it runs the
+   * core.
+   */
   submitToRaft(): void {
     this.requests.submitToRaft();
   }
@@ -215,8 +221,8 @@ export class Replica implements ReplicaView, StateEvents {
   }
 
   onRole(role: Role, leader: ReplicaId, term: Term): void {
-    // A new term is handled as a loss of leadership even if this replica leads the new term too, because the costs of
-    // its batches were estimated in the old term.
+    // A new term is handled as a loss of leadership even if this replica leads the new term too, because the cost of
+    // applying its queued writes was estimated in the old term.
     const lost = this.role === Role.leader && (role !== Role.leader || term !== this.term);
     if (role === Role.leader && (this.role !== Role.leader || lost)) this.lease.onElected();
     this.electing = leader === NO_REPLICA && (this.electing || term > this.term);
@@ -276,7 +282,7 @@ export class Replica implements ReplicaView, StateEvents {
     this.release();
   }
 
-  /** Tells the WAL which entries it may drop. Snapshot transfers pin the entries that they need themselves. */
+  /** Tells the WAL which entries it may drop. A snapshot transfer separately pins the entries that it needs. */
   release(): void {
     if (this.stopped !== undefined) return;
     const { releasable } = this.#state;
@@ -306,6 +312,7 @@ export class Replica implements ReplicaView, StateEvents {
 
   /**
    * If the store has discarded the rows, the replica goes on voting and keeps its log for as long as the WAL has room.
+   * Otherwise the replica stops.
    */
   onCorrupt(error: SherdError): void {
     if (this.corruption === undefined) return this.stop(error);

@@ -248,7 +248,8 @@ export class ForwardIn {
 
   /** Turns the command into a request whose reply goes to the sender. */
   receive(from: NodeId, forward: Forward): ForwardedRequest {
-    // With a coordinator, slots can move, and the sender's map may differ. The shard itself refuses keys of other shards.
+    // With a coordinator, slots can move, and the sender's map may differ. The shard itself refuses keys of other
+    // shards.
     const shardOf = coordinatorOf(this.#map.current) === undefined ? this.#shardOf : () => forward.group;
     const validated = validateForward(forward, this.#commandOf, shardOf);
     const request = new ForwardedRequest(validated, forward, from, this.#respond);

@@ -30,7 +30,10 @@ const NOT_TAKEN: Reply = {
   text: "The shard's leader could not take the write in time: it had no effect",
 };
 
-/** After these errors a write is sent again in its session, which knows whether it has run. */
+/**
+ * These errors leave a write's outcome open. The write is sent again in its session, where the shard deduplicates it.
+ * If the shard no longer knows the session, see `#abandon`.
+ */
 const UNDECIDED: ReadonlySet<string | undefined> = new Set([
   SESSION_ERROR.unknown,
   SESSION_ERROR.gap,
@@ -42,8 +45,8 @@ interface Write extends Rerouted {
   /** The sequence number in the session, or 0 until the write is first sent. */
   sequence: number;
   /**
-   * The ids of the attempts that have no reply yet, oldest first. A reply to any of them is valid, because the session
-   * deduplicates the attempts.
+   * Each sending of the write is an attempt. These are the ids of the attempts that have no reply yet, oldest first. A
+   * reply to any of them is valid, because the session deduplicates the attempts.
    */
   attempts: readonly number[];
   /** A leader has received an attempt and does not know its outcome. */
@@ -55,7 +58,10 @@ interface Write extends Rerouted {
 
 const mayTakeEffect = (write: Write): boolean => write.uncertain || write.attempts.length > 0;
 
-/** The writes to one shard that have no reply yet, in order, and the session in which they are sent. */
+/**
+ * The writes to one shard that have no reply yet, in order, and the session in which they are sent. This is unrelated
+ * to Redis streams.
+ */
 interface Stream {
   readonly group: GroupId;
   /** How many writes may be in flight. */
@@ -85,8 +91,8 @@ type Waiting =
   | { readonly kind: "open"; readonly stream: Stream };
 
 /**
- * The limit for the arguments of all commands in flight. A link drops messages when its queue is full, so half of the
- * queue is left for message headers.
+ * The limit for the arguments of all commands in flight. A link (the connection to another node) drops messages when
+ * its queue is full, so half of the queue is left for message headers.
  */
 const IN_FLIGHT_BYTES_MAX: number = PEER_QUEUE_BYTES_MAX / 2;
 const NO_SLOT = 0 as Slot;
@@ -100,9 +106,9 @@ const NO_SLOT = 0 as Slot;
  * write whose predecessor is missing (`SESSION_ERROR.gap`). If this node becomes the leader, it forwards the writes to
  * itself. Reads need no session: see `ForwardReads`.
  *
- * Large writes have a second session, in which they are sent one at a time, so that the other writes overtake them.
- * In the coordinator's group, log operations have a third. They go straight to its log, so in one session they would
- * overtake the requests that wait for a batch, and each would make the session report a gap.
+ * Large writes have a second session, in which they are sent one at a time, so that smaller writes need not wait behind
+ * them. Log operations for the coordinator's group have a third. They go straight to its log, so in a shared session
+ * they would overtake the requests that wait for a batch, and each would make the session report a gap.
  */
 export class ForwardOut {
   readonly #dependencies: ForwardDependencies;
@@ -149,7 +155,8 @@ export class ForwardOut {
   }
 
   /**
-   * While writes to the group are in flight in this node's session, no write may take another route and overtake them.
+   * Whether writes to the group are in flight in this node's session. If so, no later write may take another route,
+   * because it could overtake them.
    */
   busy(group: GroupId): boolean {
     return (this.#streams.get(group)?.writes.length ?? 0) > 0;
@@ -178,7 +185,9 @@ export class ForwardOut {
     this.#reads.send(group, target, request, args, arrivedMs);
   }
 
-  /** `offer` is given if the reply is large and has to be fetched. */
+  /**
+   * Handles a leader's response. A large reply is not sent with the response, and `offer` then says how to fetch it.
+   */
   onReply(response: ForwardReply, offer?: Offer): void {
     if (this.#reads.onReply(response, offer)) return;
     const waiting = this.#waiting.get(response.id);
@@ -189,7 +198,9 @@ export class ForwardOut {
     else this.#onLargeReply(waiting.stream, waiting.write, response, offer);
   }
 
-  /** Routes the reads again that other nodes have returned. The node calls this once per event-loop iteration. */
+  /**
+   * Reroutes the reads that other nodes have handed back unserved. The node calls this once per event-loop iteration.
+   */
   rerouteReturned(): void {
     this.#reads.rerouteReturned();
   }
@@ -351,7 +362,10 @@ export class ForwardOut {
     this.#abandon(stream);
   }
 
-  /** Without an offer, this node is the leader, and `response` has the reply. */
+  /**
+   * Handles a write whose reply is large. If `offer` is undefined, this node is itself the leader, and `response`
+   * already contains the reply. Otherwise the reply is fetched from the leader.
+   */
   #onLargeReply(stream: Stream, write: Write, response: ForwardReply, offer: Offer | undefined): void {
     const kept = { group: stream.group, session: stream.session, sequence: write.sequence, request: write.request };
     if (offer === undefined) {
@@ -416,7 +430,8 @@ export class ForwardOut {
   }
 
   /**
-   * Fails writes that have waited too long. The oldest write decides, because later ones cannot be answered before it.
+   * Fails writes that have waited too long. Only the oldest write's timeout is checked, because later ones cannot be
+   * answered before it.
    */
   #expire(stream: Stream, now: number): void {
     const first = stream.writes.find((write) => !write.completed);
@@ -425,7 +440,8 @@ export class ForwardOut {
     if (!leaderless) stream.ledMs = now;
     const map = this.#dependencies.map.current;
     const queueMs = stream.group === coordinatorOf(map) ? COORDINATOR_QUEUE_MS : 0;
-    // The extra time passes only while there is a leader.
+    // Large writes and writes to the cross-shard coordinator get a longer timeout, but the extension covers only the
+    // time until the shard last had a reachable leader.
     const extraMs = Math.min(stream.extraMs + queueMs, Math.max(0, stream.ledMs - first.arrivedMs));
     if (mayTakeEffect(first)) {
       if (now - first.arrivedMs >= REQUEST_MS_MAX + extraMs) this.#abandon(stream);

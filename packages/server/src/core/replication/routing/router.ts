@@ -25,7 +25,10 @@ import { noLeaderError } from "./no-leader.ts";
 const NO_ROOM: Reply = { type: "error", kind: "CLUSTERDOWN", text: "The shard's leader has too much to do" };
 const TOO_MANY: Reply = { type: "error", kind: "CLUSTERDOWN", text: "Too many requests wait for the shard" };
 
-/** The reason that is given if nothing is known to prevent the upgrade. */
+/**
+ * The reason in the error for a write that needs a higher format level (the version of the formats that nodes store and
+ * send), if nothing is known to prevent the upgrade to that level.
+ */
 const NOT_YET = "the newest level is not in force yet";
 
 /**
@@ -43,7 +46,7 @@ type ReplicaRole = "leader" | "inDoubt" | "follower" | "unavailable" | "absent";
  * - `forwarded`: forwarded by another node, or by this node to itself.
  * - `staleRead`: a read that any replica may serve.
  * - `write`: a write whose order this node has to keep.
- * - `nextWrite`: such a write, while earlier ones are in flight in this node's session with the shard.
+ * - `nextWrite`: a `write` that arrives while earlier writes are still in flight in this node's session with the shard.
  * - `unordered`: a request whose order this node does not have to keep.
  */
 type Kind = "forwarded" | "staleRead" | "write" | "nextWrite" | "unordered";
@@ -73,8 +76,8 @@ const ROUTES: Readonly<Record<Kind, Readonly<Record<ReplicaRole, Route>>>> = {
 /**
  * Routes each request: to the local replica if it leads, to the leader's node, or back to a client that wants
  * redirections. Requests without a route wait in order. After LEADERLESS_HOLD_MS they fail with CLUSTERDOWN, which
- * promises that they had no effect. Cross-shard requests have a longer timeout while they wait for room in the
- * coordinator's queue.
+ * promises that they had no effect. Cross-shard requests have a longer timeout while they wait for room in the queue of
+ * the coordinator, the node that runs them.
  */
 export class Router {
   readonly #dependencies: RoutingDependencies;
@@ -118,7 +121,7 @@ export class Router {
     if (!this.#dispatch(group, request, args, this.#arrivals.nowMs())) request.returnToSender?.();
   }
 
-  /** Queues requests that have had no effect ahead of all waiting ones. */
+  /** Puts requests back at the front of the queue. They must have had no effect so far. */
   requeue(group: GroupId, items: readonly Rerouted[]): void {
     const again: Rerouted[] = [];
     for (const item of items) {
@@ -135,7 +138,10 @@ export class Router {
     this.#push(group, again.concat(queue));
   }
 
-  /** Tries the group's waiting requests again in order, because its leader, a link or its capacity has changed. */
+  /**
+   * Tries the group's waiting requests again in order, because the group has a new leader, a connection to another node
+   * has changed, or there is room for more requests.
+   */
   drain(group: GroupId): void {
     const queue = this.#queues.get(group);
     if (queue === undefined) return;
@@ -153,8 +159,8 @@ export class Router {
     const { hints, map, replicas } = this.#dependencies;
     for (const group of Array.from(this.#queues.keys())) {
       this.drain(group);
-      // Do not time out requests just after the replica has stepped down. Those that it handed back may have used up
-      // their timeout while it was still the leader.
+      // Do not time out requests just after the replica has stepped down. The requests that the replica handed back may
+      // have used up their timeout while the replica was still the leader.
       const replica = replicas.get(group);
       if (replica !== undefined && this.#arrivals.nowMs() - replica.steppedDownMs < LEADER_CHANGE_MS) continue;
       const queue = this.#queues.get(group) ?? [];
@@ -242,7 +248,10 @@ export class Router {
     return "nextWrite";
   }
 
-  /** Clients cannot be redirected to the coordinator, and its followers have nothing to read. */
+  /**
+   * False for the coordinator's Raft group, which has no keys. Clients cannot be redirected to that group, and its
+   * followers cannot serve stale reads.
+   */
   #ownsKeys(group: GroupId): boolean {
     return group !== coordinatorOf(this.#dependencies.map.current);
   }
@@ -289,13 +298,14 @@ export class Router {
       request.complete(movedReply(request.slot, map.current.nodes.get(node)?.addresses));
       return true;
     }
-    // The batch meant here is a group of requests that the coordinator runs across shards, not a Raft entry.
+    // "Batch" means the coordinator's batch of cross-shard requests here, not a Raft entry. Every message from the
+    // coordinator to a shard counts as a batch message.
     const isBatchMessage = isFromCoordinator(request.spec.opcode);
     if (this.#out.full && !isBatchMessage) return false;
     // How a client's session is encoded depends on the leader's version.
     if (request.origin !== undefined && this.#dependencies.upgrade.levelOf(node) === undefined) return false;
-    // Some writes need no session of this node, because repeating them is harmless: those of the meta group and of the
-    // coordinator, and those with a client's own session.
+    // Some writes need no session of this node, because repeating them is harmless. These are writes to the meta group
+    // (which replicates the cluster map), messages from the coordinator, and writes in a client's own session.
     const isIdempotent = group === META_GROUP || isBatchMessage || request.origin !== undefined;
     if (!isIdempotent && request.spec.flags.includes("write")) this.#out.write(group, request, args, arrivedMs);
     else this.#out.read(group, node, request, args, arrivedMs);

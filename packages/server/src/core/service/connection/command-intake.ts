@@ -44,13 +44,14 @@ import { ExecRequest, Transactions, WatchRequest } from "./transactions/index.ts
 export const CONNECTION_INFLIGHT_MAX = 1_024;
 /**
  * The maximum number of commands in flight on all connections together, which is as many as the node may forward. A
- * connection may start a command if it has none in flight, or if the number that it has in flight is less than the
- * capacity that remains. This keeps a few busy clients from starving the others.
+ * connection may always start one command. It may start more only while it has fewer in flight than are still free
+ * under this limit. This keeps a few busy clients from starving the others.
  */
 export const CONNECTIONS_INFLIGHT_MAX = 8_192;
 
 /**
- * The number of arguments before the wrapped command: SHERD.ONCE, the session, the sequence number and `ackedBelow`.
+ * The number of arguments before the wrapped command: SHERD.ONCE, the session, the sequence number and `ackedBelow`,
+ * the sequence number below which the client has received all replies.
  */
 const ONCE_ARGS = 4;
 
@@ -71,10 +72,14 @@ interface HeldLocal {
  * Order: a command that must wait is held, and all later commands wait with it. A read waits for writes in flight to
  * its shard, a write waits for reads in flight to its shard, and a local command waits for everything. The held command
  * is retried at the end of the event-loop iteration. Reads of one shard run concurrently. If the node has to retry one
- * of them, the later reads are repeated after it, because they may have seen an older state than the retry will.
+ * of these reads, the later reads are repeated after it. Otherwise a later read could return older data than the
+ * retried one.
  *
  * ACL: each command is checked when it is parsed. A held command is checked again if the user's rules have changed.
- * In this file, a `refusal` is an error for the client, such as an ACL denial, with which a command is rejected.
+ *
+ * In this file, a `refusal` is the error reply with which a command is rejected, such as an ACL denial. An `origin` is
+ * the session id and sequence number by which a shard deduplicates a retried write. A command's `opcode` is its number
+ * in Raft entries and in messages between nodes, and is 0 for a local command.
  */
 export class CommandIntake {
   readonly #client: Client & ScheduledWork;
@@ -90,7 +95,7 @@ export class CommandIntake {
   #held: InFlightRequest | HeldLocal | undefined;
   /** The user for whom the held command was checked. A change of ACL rules replaces the `User` object. */
   #heldFor: User | undefined;
-  /** The version of the cluster map that the client is assumed to know. */
+  /** The version of the cluster map (the list of nodes and shards) that the client is assumed to know. */
   #mapVersion: number;
   /** A local command whose reply is deferred. All earlier commands have completed, and no later command starts. */
   #deferred: DeferredReply | undefined;
@@ -124,7 +129,8 @@ export class CommandIntake {
 
   /**
    * Whether another command may start, given the limits on commands in flight and on unread replies. Nothing starts
-   * while the sender still has to pass a request to the coordinator because a shard refused it (see `RequestSender`).
+   * while a request that a shard has escalated (handed back without running it) still has to be sent to the cross-shard
+   * coordinator (see `RequestSender`).
    */
   get mayStart(): boolean {
     if (this.#deferred !== undefined || this.#isSelecting() || this.#sender.hasEscalated) return false;
@@ -187,7 +193,8 @@ export class CommandIntake {
   }
 
   /**
-   * Moves the next block of the backlog (input that is not parsed yet) into the parser. Returns false if it is empty.
+   * Moves the next block of the backlog (input that is not parsed yet) into the parser. Returns false if the backlog is
+   * empty.
    */
   #refill(): boolean {
     const chunk = this.#client.backlog.shift();
@@ -366,9 +373,10 @@ export class CommandIntake {
     const run = shardSessionCommand(spec, args);
     if ("kind" in run) return this.#reject(spec, args, run);
     const { map, id } = this.#node;
-    // A client keeps one session per range of slots, and reads the map again only after MOVED. If a range is split
-    // between two shards that this node leads, no write gets MOVED, and the client would reopen its session whenever it
-    // alternates between them. So SHERD.OPEN is redirected once, to this node itself.
+    // A client keeps one session per range of slots, and reloads the cluster map only after MOVED. Suppose that a range
+    // is split between two shards, and this node leads both. No write would get MOVED, so the client would not learn of
+    // the split, and would reopen its session whenever its writes alternate between the two shards. After a change of
+    // the map, SHERD.OPEN therefore gets one MOVED that points to this same node.
     if (spec === openSession && this.#client.redirect && map.layout !== undefined && map.version !== this.#mapVersion) {
       this.#mapVersion = map.version;
       return this.#reject(spec, args, movedReply(slot, map.nodes.get(id)?.addresses));

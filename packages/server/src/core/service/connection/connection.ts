@@ -83,7 +83,7 @@ export class Connection extends Client implements ScheduledWork {
     this.#schedule();
   }
 
-  /** The key under which admission control accounts for this client's cost. */
+  /** The id under which admission control, which shares the node's time among clients, tracks this client's work. */
   get client(): number {
     return this.id;
   }
@@ -103,8 +103,9 @@ export class Connection extends Client implements ScheduledWork {
     this.activeMs = this.#shared.nowMs;
     this.inputBytes += chunk.length;
     this.#shared.inputBytes += chunk.length;
-    // Input that cannot be processed yet goes into the backlog, which pauses the socket when it is full. Most waits end
-    // within the iteration, so this happens only to a client that keeps sending.
+    // Input that cannot be processed yet goes into the backlog, a buffer of unparsed bytes. The socket is paused when
+    // the backlog is full. A command rarely waits beyond the current event-loop iteration, so only a client that keeps
+    // sending fills the backlog.
     if (this.#waiting || this.backlog.bytes > 0) this.backlog.push(chunk);
     else this.parser.push(chunk);
     this.#run();
@@ -191,19 +192,21 @@ export class Connection extends Client implements ScheduledWork {
     this.#schedule();
   }
 
+  /** The shard has escalated the request: it has not run the request, which must go to the cross-shard coordinator. */
   override onEscalated(request: InFlightRequest): void {
     this.#sender.onEscalated(request);
     this.#scheduleIteration();
   }
 
   override onRetried(request: InFlightRequest): void {
-    // An `overtaken` read is already due to be repeated. So are the reads after it, which were marked at the same time,
-    // and no command has started since.
+    // The later reads of a retried read must be repeated. If this read is itself marked for repetition (`overtaken`),
+    // there is nothing to do: the later reads were marked together with it, and no command has started since.
     if (this.closed || request.write || request.overtaken) return;
     this.replies.overtake(request);
     this.#schedule();
   }
 
+  /** No buffer had room for the read's reply, which is `bytes` long. The read is repeated later. */
   override onPostponed(request: InFlightRequest, bytes: number): void {
     // The client has disconnected, so the read need not be repeated.
     if (this.closed) return request.complete(NIL);
@@ -300,7 +303,10 @@ export class Connection extends Client implements ScheduledWork {
     this.#shared.node.requestIteration();
   }
 
-  /** A large reply continues in the next event-loop iteration, or when the socket has drained. */
+  /**
+   * Writes the encoded replies to the socket. A large reply is sent in pieces, and continues in the next event-loop
+   * iteration, or when the socket has drained.
+   */
   #flush(): void {
     const { replies } = this;
     const wasStreaming = !replies.streamed.isEmpty;

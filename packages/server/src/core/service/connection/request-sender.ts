@@ -14,9 +14,9 @@ import type { Client, SharedState } from "./state/index.ts";
  * Sends one client's requests when their order and admission control allow it. A request goes to the shard that owns
  * its keys, or to the coordinator, which runs the requests whose keys are in several shards.
  *
- * A shard *escalates* a request, without running it, if one of its keys is locked or belongs to another shard. The client
- * does not see this: the request is sent again, to the coordinator. Later pipelined writes must not overtake an escalated
- * write, so the connection gives its writes a common pipeline id. Once a shard
+ * A shard *escalates* a request, without running it, if one of its keys is locked by a cross-shard request or belongs
+ * to another shard. The client does not see this: the node sends the request again, to the coordinator. Later pipelined
+ * writes must not overtake an escalated write, so the connection gives its writes a common pipeline id. Once a shard
  * has escalated one write with that id, it escalates the later ones too (see `PipelineOrderFeature`).
  *
  * This class also repeats reads whose replies were dropped.
@@ -60,16 +60,17 @@ export class RequestSender {
     if (request.write && !this.#dispatcher.admitWrite(request, client)) return false;
     // A script may use keys of other shards, and is then escalated and run later by the coordinator. To keep later
     // commands from overtaking it, such a script is exclusive: requests to other shards wait until it has completed.
-    // This is not needed if the client numbers its writes in its own session (`origin`), because it then keeps their
-    // order.
+    // This is not needed if the client numbers its writes in its own session (`origin`), because such a client is
+    // responsible for their order.
     if (request.script !== NO_SCRIPT && request.origin === undefined) {
       request.isExclusive = this.#dispatcher.mayLeaveShard(request.script);
     }
     // If slots have just moved, the keys of this request may now be in several shards, so it is exclusive too.
     request.isExclusive ||= ownerChanges !== this.#ownerChanges;
     this.#ownerChanges = ownerChanges;
-    // Any write in a pipeline may be escalated and end up at the coordinator. The coordinator cannot run internal commands,
-    // such as opening a session, so these stay out of the pipeline. They are the ones without `spec.run`.
+    // Any write in a pipeline may be escalated and end up at the coordinator. The coordinator cannot run internal
+    // commands, such as opening a session, so these commands get no pipeline id. They are recognized by having no
+    // `spec.run`.
     if (request.write && request.group !== COORDINATOR && request.spec.run !== undefined) {
       if (this.#pipelineId === NO_PIPELINE) this.#pipelineId = this.#dispatcher.nextPipelineId();
       request.pipelineId = this.#pipelineId;
@@ -96,7 +97,10 @@ export class RequestSender {
     return true;
   }
 
-  /** A script's reply lists its calls, as for MONITOR, and so shows which keys it has used. */
+  /**
+   * Registers the request for client-side caching (CLIENT TRACKING). A script is also traced, as for MONITOR: its reply
+   * then lists the commands that it called, which shows the keys that it used.
+   */
   #track(tracker: Tracker, request: InFlightRequest): void {
     request.tracked = this.#shared.tracking.beginRead(tracker, request, true);
     request.traced ||=
@@ -126,8 +130,8 @@ export class RequestSender {
   }
 
   /**
-   * Sends a request again. A read will return the data as it is now, possibly much later than it was first checked, so
-   * it must pass the current ACL rules.
+   * Sends a request again. A repeated read returns current data, possibly long after its ACL check, so the read is
+   * checked again against the current rules.
    */
   #sendAgain(request: InFlightRequest): void {
     const error = request.write ? undefined : requestRefusalOf(request, this.#client, this.#shared);

@@ -62,7 +62,10 @@ export interface CostedRequest extends Request {
 const mayUseAnyKey = ({ hasUndeclaredKeys, derivedKeysIn, family }: CommandSpec): boolean =>
   hasUndeclaredKeys === true || derivedKeysIn !== undefined || family === "internal";
 
-/** Makes the decisions between a parsed command and `NodeApi.execute` that do not depend on the protocol. */
+/**
+ * Validates and routes parsed commands, for both RESP and gRPC. A command goes to one shard, to a handler that sends
+ * several requests, or to the coordinator, which is the node that runs cross-shard requests.
+ */
 export class Dispatcher {
   /** Handlers by command name, for multi-shard commands, blocking commands and commands on the whole keyspace. */
   readonly handlers: NodeHandlers<KeyspaceClient>;
@@ -94,8 +97,9 @@ export class Dispatcher {
   }
 
   /**
-   * Validates a command that has an opcode, and returns the slot to send it to, `Coordinated`, `USE_HANDLER`, or an
-   * error reply. Unless `mayBlock` is set, a blocking command is sent once and replies immediately.
+   * Validates a command that runs on shards (one with an opcode), and returns the slot to send it to, `Coordinated`,
+   * `USE_HANDLER`, or an error reply. Unless `mayBlock` is set, a blocking command is sent once and replies
+   * immediately.
    */
   route(
     spec: CommandSpec,
@@ -162,8 +166,8 @@ export class Dispatcher {
   }
 
   /**
-   * Returns a new value for `Request.pipelineId`. Each node counts up from a random start, so two nodes rarely use the same
-   * id. If they do, a write may go to the coordinator needlessly.
+   * Returns a new value for `Request.pipelineId`. Each node counts up from a random start, so two nodes rarely use the
+   * same id. If they do, a write may go to the coordinator needlessly.
    */
   nextPipelineId(): number {
     if (this.#lastPipelineId === NO_PIPELINE) this.#lastPipelineId = u32At(this.#randomBytes(4), 0);
@@ -185,7 +189,9 @@ export class Dispatcher {
     if (cost > 0) this.#node.admission.end(cost);
   }
 
-  /** Runs a request on its shard or on the coordinator. Unlike a connection, this keeps no order among requests. */
+  /**
+   * Runs a request on its shard or on the coordinator. Unlike a connection, this method keeps no order among requests.
+   */
   execute(request: RoutedRequest): void {
     const { isCoordinated = false, script = NO_SCRIPT } = request;
     const node = this.#node;

@@ -18,8 +18,9 @@ import { scanFrom, scanOptions } from "./scan.ts";
 import type { KeyspaceClient } from "./shards.ts";
 
 /*
- * CLUSTERSCAN is a SCAN of all shards with Valkey's form of cursor, `0-{tag}-number`. The hash tag selects the next slot,
- * so a cluster client that routes the cursor like a key reaches that slot's leader. Any other node answers as well.
+ * CLUSTERSCAN is a SCAN of all shards with Valkey's form of cursor, `0-{tag}-number`. The hash tag selects the next
+ * slot, so a cluster client that routes the cursor like a key reaches that slot's leader. Any other node answers as
+ * well.
  */
 
 const CURSOR = /^[^-{]*-(\{[^}]+\})-(\d{1,20})$/;

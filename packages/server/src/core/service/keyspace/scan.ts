@@ -53,7 +53,10 @@ export interface ScanOptions {
   readonly count: number;
   /** The TYPE option. */
   readonly kind: string | undefined;
-  /** The option SHARDS ALL. On the cluster port, a scan otherwise skips the slots that move to a node that it has passed. */
+  /**
+   * The option SHARDS ALL. On the cluster port, a scan otherwise skips the slots that move to a node that it has
+   * passed.
+   */
   readonly isOfAllShards: boolean;
 }
 

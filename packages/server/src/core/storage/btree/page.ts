@@ -2,7 +2,13 @@ import { mark, u16At, u32At } from "../../base/index.ts";
 import { allocatePage } from "./page-allocator.ts";
 
 /**
- * The layout of a B+tree page, which is a slotted page. Integers are little-endian (docs/formats/values.md):
+ * The layout of a B+tree page. Each entry has a fixed-size *key*, a variable-size *tail*, and a *value*. The tail is
+ * the rest of the sort key: entries are ordered by key and then by tail. In a Redis hash, the key is a hash code of the
+ * field's name and the tail is the name. In a sorted set, the key is the score and the tail is the member.
+ *
+ * The page is a slotted page: an array of fixed-size slots (unrelated to hash slots) points to variable-size bodies. An
+ * entry that is too large for the page has the second form of body, and continues in overflow pages. Integers are
+ * little-endian (docs/formats/values.md):
  *
  *   page   u8 height (0: leaf) | u8 key length | u16 number of entries | slots | bodies
  *   slot   key | u16 offset of the body | in inner pages: u32 child, u32 number of elements in the subtree
@@ -10,7 +16,7 @@ import { allocatePage } from "./page-allocator.ts";
  *   or     u8 inline tail length | u8 the LONG flag, and log2 of the size of the overflow pages if there are several |
  *          u32 tail length | u32 value length | u32 first overflow page | inline part of the tail | first bytes of the value
  *
- * Functions that add or remove entries return a new page, because a row or a reply may reference the old one.
+ * Functions that add or remove entries return a new page, because a stored row or a reply may reference the old one.
  */
 export const HEAD_BYTES = 4;
 /** The extra bytes in a slot of an inner page: the child's page number and element count. */
@@ -21,7 +27,7 @@ const INLINE = 0xff;
 const LONG_HEAD_BYTES = 14;
 /** The length of the inline prefix of a long tail. It is nearly always enough to decide a comparison. */
 export const LONG_TAIL_BYTES = 64;
-/** An entry larger than the page limit divided by this number gets an overflow page. */
+/** An entry that is larger than the maximum page size divided by this number gets an overflow page. */
 const OVERFLOW_DIVISOR = 4;
 
 export function putU16(page: Uint8Array, at: number, value: number): void {
@@ -101,7 +107,10 @@ export function emptyPage(level: number, keyBytes: number): Uint8Array {
   return page;
 }
 
-/** An entry to insert into a page. `child` and `below` apply to inner pages only. */
+/**
+ * An entry to insert into a page. `child` (a page number) and `below` (the number of elements in that child's subtree)
+ * apply to inner pages only.
+ */
 export interface NewEntry {
   readonly key: Uint8Array;
   readonly body: Uint8Array;
@@ -274,7 +283,7 @@ export interface OverflowWriter {
 
 /**
  * Encodes an entry's body for a page of at most `limit` bytes. If the entry is too long, `rests` stores its overflow
- * pages. The first bytes of the value are then stored both inline and there.
+ * pages. The first bytes of the value are then stored both in the body and in the overflow pages.
  */
 export function bodyOf(
   shape: EntryShape,
@@ -331,7 +340,7 @@ export function overflowBytesAt(page: Uint8Array, entry: number): number {
 }
 
 /**
- * Returns the size of each but the last overflow page of an entry that has several, and 0 for an entry that has one.
+ * If the entry has several overflow pages, returns their size. Only the last one may be smaller. Otherwise returns 0.
  */
 export function splitBytesAt(page: Uint8Array, entry: number): number {
   const shift = (u16At(page, bodyAt(page, entry)) & ~LONG) >>> 8;
@@ -375,7 +384,7 @@ export function valueLengthAt(page: Uint8Array, entry: number): number {
   return (length & LONG) === 0 ? bodyAt(page, entry + 1) - body - 2 - length : u32At(page, body + 6);
 }
 
-/** Returns the inline part of the value: all of it, or its first bytes (`Shape.firstBytes`). */
+/** Returns the inline part of the value: all of it, or its first bytes (`EntryShape.firstBytes`). */
 export function valueStart(page: Uint8Array, entry: number): Uint8Array {
   const body = bodyAt(page, entry);
   const length = u16At(page, body);

@@ -9,8 +9,9 @@ import type { FieldExpiry } from "./types.ts";
 import type { BatchWriter, WriteJob } from "./write-queue.ts";
 
 /**
- * Maintains the keyspace records when a flush writes a new generation of a database. Clearing a database starts a new
- * generation, whose rows are stored under a new id.
+ * Clearing a database, as FLUSHDB does, starts a new *generation* of it, whose rows are stored under a new id. When a
+ * flush writes a new generation, this interface updates the keyspace records, which say whether an id's rows are live
+ * or garbage.
  */
 export interface Generations {
   /** Writes the record of the new id, and marks the previous id as garbage. */
@@ -20,8 +21,9 @@ export interface Generations {
 }
 
 /**
- * Writes the changes of all keyspaces to the engine as one atomic batch. `begin` freezes the rows, system rows and
- * applied indexes at one point between commands.
+ * Flushes the memtable: writes the changes of all keyspaces to the storage engine as one atomic batch. A keyspace holds
+ * the rows (records) of one replica, and its system rows hold the replica's metadata. `begin` freezes the rows, system
+ * rows and applied indexes at one point between two commands.
  *
  * Everything that was frozen is written, even if its keyspace is dropped meanwhile: until the drop is durable, a
  * restart still finds that keyspace.
@@ -76,7 +78,7 @@ export class FlushJob implements WriteJob {
 
   #fillRows(batch: BatchWriter): boolean {
     const { blocks, staleExpiries } = this.#frozen;
-    // Delete stale index rows first, because a row below may give its key the same expiry again.
+    // Delete the outdated rows of the expiry index first, because the next loop may write the same index row again.
     for (; this.#nextStaleExpiry < staleExpiries.length; this.#nextStaleExpiry += 1) {
       if (batch.full) return false;
       const { keyIndex, slot, key, expiresAtMs } = staleExpiries[this.#nextStaleExpiry] as StaleExpiry;

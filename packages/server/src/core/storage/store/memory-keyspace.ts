@@ -35,8 +35,8 @@ import {
 } from "./types.ts";
 
 /**
- * Implements `Keyspace` by routing each call to one of four parts: the databases, the system rows, the flush state and
- * the lifecycle. The rest of the store uses these parts directly.
+ * Implements `Keyspace`, which holds the rows of one replica, by routing each call to one of four parts: the databases,
+ * the system rows, the flush state and the lifecycle. The rest of the store uses these parts directly.
  */
 export class MemoryKeyspace implements Keyspace {
   observer: RowObserver | undefined;

@@ -61,17 +61,20 @@ import {
 import { type BatchWriter, WriteQueue } from "./write-queue.ts";
 
 /**
- * How many small rows one event-loop iteration may move or evict, in addition to an allowance for newly written rows.
- * Large rows count as several.
+ * How many small rows (records, such as a key with its value) one event-loop iteration may move within the cache or
+ * evict from it, in addition to an allowance for newly written rows. Large rows count as several.
  */
 export const EVICT_STEPS_PER_ITERATION = 2_000;
 
 /**
- * Opens the store. `ready` is called once the system rows of all keyspaces are loaded. Other rows stay in the engine
- * until they are fetched, so the time to open does not depend on their number.
+ * Opens the store, which is a memtable and a row cache in front of the storage engine (LevelDB). A *keyspace* holds the
+ * rows of one replica, and its *system rows* hold the replica's metadata, such as its sessions.
+ *
+ * `ready` is called once the system rows of all keyspaces are loaded. Other rows stay in the engine until they are
+ * fetched, so the time to open does not depend on their number.
  *
  * Stops the node (`Env.fatal`) with SHERD_DATA_FORMAT if the store has another format, and with SHERD_STORE_DAMAGED if
- * durable batches or the store's own rows are missing or corrupt.
+ * write batches that were durable or the store's own rows are missing or corrupt.
  */
 export function openStore(env: Env, engine: Engine, options: StoreOptions, ready: (store: Store) => void): void {
   const codec = new RowCodec(env);
@@ -101,7 +104,7 @@ class NodeStore implements Store {
   readonly #stages: Stages;
   readonly #keyPages: KeyPages;
   #nextKeyspace: KeyspaceId;
-  /** The latest flush. Until it has started, it also serves further flush requests. */
+  /** The latest flush. Further flush requests join this flush until it has started. */
   #flush: FlushJob | undefined;
   #closed = false;
   #cacheBytesMax: number;
@@ -240,7 +243,10 @@ class NodeStore implements Store {
     next(0);
   }
 
-  /** Attaches a database other than 0 to its keyspace, which must be among `primaries`. */
+  /**
+   * Attaches a database other than 0 to its keyspace, which must be among `primaries`, the keyspaces that were opened
+   * from the records of database 0.
+   */
   #addDatabase({ keyspace, group, replica, database }: KeyspaceRecord, primaries: readonly MemoryKeyspace[]): void {
     const primary = primaries.find((other) => other.group === group && other.replica === replica);
     if (primary !== undefined)
@@ -341,7 +347,7 @@ class NodeStore implements Store {
 
   #snapshotAfterFlush(keyspace: Keyspace, done: (source: MemoryKeyspace, snapshot: EngineSnapshot) => void): void {
     const source = this.#checkLive(keyspace);
-    // The callback runs in the event that completes the flush, so the engine holds exactly the flushed state.
+    // The callback runs synchronously when the flush completes, so the engine holds exactly the flushed state.
     this.flush(() => source.lifecycle.state !== "dropped" && done(source, this.#engine.snapshot()));
   }
 
@@ -356,7 +362,7 @@ class NodeStore implements Store {
   #switch(old: MemoryKeyspace, next: MemoryKeyspace, frozen: readonly FrozenDatabase[]): void {
     mark("store: keyspace replaced by a snapshot");
     if (next.lifecycle.state === "staged") next.lifecycle.state = "live";
-    // The key index lacks the keys of chunks that arrived before a restart.
+    // The in-memory key index lacks the keys of snapshot chunks that arrived before a restart, so load them.
     for (const database of next.databases.all) {
       if (database.keyIndex.knownBelow < SLOT_COUNT && !database.keyIndex.incomplete)
         this.#keyIndexScan.add(next, database);

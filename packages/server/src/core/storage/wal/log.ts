@@ -41,22 +41,27 @@ const ENTRY_BYTES_MAX: number = COMMAND_BYTES_MAX + 4 * KIB;
 const MIB = 1024 * 1024;
 
 export const LOG_SEGMENT_BYTES: number = 64 * MIB;
-/** The maximum size of a frame, and so of one write. */
+/**
+ * The maximum size of a frame. A frame is a group of records that has one checksum and is written with one synchronous
+ * write. Frames fill segments, which are the WAL's files.
+ */
 const LOG_FRAME_BYTES_MAX = 32 * MIB;
 /** Entries are kept for slow followers until the WAL, for all groups together, reaches this size. */
 export const LOG_RETAINED_BYTES_MAX: number = 256 * MIB;
 /**
- * The additional size allowed for followers that are receiving a snapshot, which is useless without the entries after
- * it. A transfer that needs more than this starts over.
+ * The WAL may grow by this much more to keep entries for followers that are receiving a snapshot, because a snapshot is
+ * useless without the entries after it. A snapshot transfer that needs more than this starts over.
  */
 const LOG_PINNED_BYTES_MAX = 1024 * MIB;
 /**
- * The additional size allowed for a replica whose rows are corrupt, because only the WAL has the entries that such a
- * replica acknowledges. Beyond this the replica stops, so that the node's other replicas keep their disk space.
+ * The WAL may grow by this much more for a replica whose stored data is corrupt, because on this node only the WAL has
+ * the entries that such a replica acknowledges. Beyond this the replica stops, so that the node's other replicas keep
+ * their disk space.
  */
 const LOG_KEPT_BYTES_MAX = 1024 * MIB;
 /**
- * After this long without a write, a sync marker is written: an empty frame which proves that the frame before it is not torn.
+ * After this long without a write, the WAL writes a sync marker. That is an empty frame which proves that the frame
+ * before it was synced, so that recovery does not mistake corruption in that frame for a torn write.
  */
 const SYNC_MARKER_IDLE_MS = 1_000;
 /**
@@ -69,8 +74,10 @@ const LOG_QUIET_MS = 30_000;
  */
 const LOG_QUIET_SEGMENT_SHARE = 1 / 64;
 /**
- * The most entry bytes that one rewrite of a group may copy. This covers all entries that can be uncommitted, because a
- * flush cannot release those. A group with more is flushed first. The limit is smaller than a frame.
+ * To free an old segment, the WAL *rewrites* a Raft group: it copies the entries that the group still needs to the end
+ * of the WAL. This is the most bytes that one rewrite may copy. If a group needs more, the store is flushed first,
+ * which releases the applied entries. A flush cannot release uncommitted entries, so the limit is large enough for all
+ * of those. It is also small enough for one frame.
  */
 const LOG_REWRITE_BYTES_MAX = GROUP_UNCOMMITTED_BYTES_MAX + ENTRY_BYTES_MAX;
 
@@ -105,7 +112,7 @@ class WriteAheadLog implements Log {
   readonly #frames: FrameQueue;
   readonly #reader: EntryReader;
   readonly #retention: Retention;
-  /** The frame that is being written, or that waits for its segment to be prepared. */
+  /** The frame that is being written, or that waits for its segment's file to be prepared (created or recycled). */
   #writing: Frame | undefined;
   #writeStarted = false;
   #endsWithSyncMarker = false;
@@ -172,8 +179,8 @@ class WriteAheadLog implements Log {
     this.#quietBytes = segmentBytes * LOG_QUIET_SEGMENT_SHARE;
     this.#quietAtMs = this.#lastTickMs + this.#quietMs;
     this.#quietUpToBytes = this.#quietBytes;
-    // Write a sync marker first. This detects an unwritable disk before the node contacts its peers, and protects the last
-    // recovered frame from being mistaken for a torn write later.
+    // Write a sync marker first. This detects an unwritable disk before the node contacts its peers, and protects the
+    // last recovered frame from being mistaken for a torn write later.
     this.#frames.writeSyncMarker(ready);
     this.#endsWithSyncMarker = true;
     this.#segments.prepare(this.#frames.sequence + 1);
@@ -299,6 +306,7 @@ class WriteAheadLog implements Log {
     return to;
   }
 
+  /** Writes an image record, which replaces everything that the WAL holds for the group. */
   #writeImage(state: GroupState, keepAfter: number, entries: readonly Entry[]): void {
     const previous = state.position(keepAfter);
     let bytes = RECORD_HEADER_BYTES;
@@ -423,7 +431,8 @@ class WriteAheadLog implements Log {
     }
     if (nowMs < this.#quietAtMs || this.busy || this.#onClosed !== undefined) return;
     this.#retention.freeOldSegments(nowMs);
-    // Only a durable frame can release segments, and a quiet WAL may write no other frame.
+    // Segments are released only when a durable frame records that they are no longer needed. A quiet WAL might not
+    // write any frame for a long time, so write a sync marker.
     if (this.#segments.firstLive < this.#frames.firstLive) this.#writeSyncMarker();
     else if (!this.#reader.busy && !this.#segments.busy) this.#segments.removeUnusedFile();
   }

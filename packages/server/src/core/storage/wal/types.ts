@@ -101,7 +101,10 @@ export interface Log {
   exceedsRetention(group: GroupId): boolean;
   /** While the disk is nearly full, pins are ignored, so that the WAL recycles files instead of creating new ones. */
   setDiskNearlyFull(nearlyFull: boolean): void;
-  /** Must be called every TICK_MS. It releases segments, watches for slow writes, and writes a sync marker if the WAL is idle. */
+  /**
+   * Must be called every TICK_MS. It releases segments, watches for slow writes, and writes a sync marker if the WAL is
+   * idle.
+   */
   tick(): void;
   /** True while a write is in flight or queued. */
   readonly busy: boolean;

@@ -24,8 +24,9 @@ const INFINITE = err("value is NaN or Infinity");
 type Args = readonly Uint8Array[];
 
 /**
- * Implements HSET and HMSET, and returns the number of new fields. A single field is first tried on the fast path,
- * which edits one page in place. Everything else takes the slow path through `Hash`.
+ * Implements HSET and HMSET, and returns the number of new fields. A hash is stored as a B+tree of pages. A single
+ * field is first tried on the fast path, which edits one page in place. Everything else takes the slow path through
+ * `Hash`.
  */
 function setFields(context: CommandContext, slot: Slot, args: Args): number {
   if (args.length === 3 && fastPath.begin(context, slot, arg(args, 0))) {

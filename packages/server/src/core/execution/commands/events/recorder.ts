@@ -6,8 +6,8 @@ import { CLASS_OF_EVENT, type EventClass, type EventName } from "./classes.ts";
 import type { EventRecorder, EventRule, EventSink, KeyChange, KeyEvent, RanCommand } from "./types.ts";
 
 /**
- * One command, transaction or script emits events up to this size, and further ones are dropped. It is the hard limit of
- * a subscriber's output buffer, so no subscriber could receive more at once.
+ * One command, transaction or script emits events up to this size, and further ones are dropped. It is the hard limit
+ * of a subscriber's output buffer, so no subscriber could receive more at once.
  */
 export const COMMAND_EVENTS_BYTES_MAX: number = 32 * 1024 * 1024;
 /** The size of an event in addition to its key. */
@@ -24,8 +24,8 @@ export const runCommand = (spec: Invocation, context: CommandContext, slot: Slot
     : (context.events as KeyEvents).run(spec, context, slot, args);
 
 /**
- * Collects the keyspace events of one command, transaction or script. Only one replica records them, so nothing here may
- * charge the command or change what it does.
+ * Collects the keyspace events of one command, transaction or script. Only one replica records them, so nothing here
+ * may charge the command or change what it does.
  */
 export class KeyEvents implements EventRecorder {
   readonly list: KeyEvent[] = [];

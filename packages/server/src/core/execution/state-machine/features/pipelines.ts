@@ -4,28 +4,30 @@ import { type CommandView, NO_PIPELINE } from "../entry.ts";
 import type { CommandGuard, ShardFeature, ShardState, SystemRowWriter } from "../feature.ts";
 
 /**
- * The number of escalated pipelines that a shard remembers. It decides how entries are applied, so it must be the same on all
- * replicas for ever. A pipeline matters only until its writes in flight have been applied, and a node has at most 8,192.
+ * The number of escalated pipeline ids that a shard remembers. This number affects how entries are applied, so it must
+ * be the same on all replicas and can never change. An id matters only until its writes in flight have been applied,
+ * and a node has at most 8,192 writes in flight.
  */
 const ESCALATED_PIPELINES_MAX = 16_384;
 
-/** The system row with the escalated pipelines: a u32 for each, oldest first. */
+/** The system row with the escalated pipeline ids: a u32 for each, oldest first. */
 const ROW = "pipelines";
 
 /**
- * Keeps the order of a connection's pipelined writes, which share a pipeline id. A write that the shard escalates runs later
- * on the coordinator, so the shard must not run the writes after it. The shard therefore remembers the id, and
- * escalates the later writes that carry it. The connection then continues with a new id.
+ * Keeps the order of a connection's pipelined writes, which share a pipeline id. A write that the shard escalates
+ * (hands back without running it) runs later on the cross-shard coordinator, so the shard must not run the writes after
+ * it. The shard therefore remembers the id, and escalates the later writes that carry it. The connection then continues
+ * with a new id.
  *
- * The guard must come after that of the sessions, so that a retry gets its stored reply, and before any guard that
- * escalates commands.
+ * This feature's guard (its check before each command) must come after the sessions' guard, so that a retry gets its
+ * stored reply, and before any guard that escalates commands.
  */
 export class PipelineOrderFeature implements ShardFeature, CommandGuard {
   readonly operations: ShardFeature["operations"] = {};
   readonly guard: CommandGuard = this;
   readonly #pipelinesMax: number;
   readonly #escalated: Set<number> = new Set();
-  /** The same pipelines as a ring buffer. Once it is full, the oldest one is at `#oldest`. */
+  /** The same pipeline ids as a ring buffer. Once it is full, the oldest one is at `#oldest`. */
   readonly #ring: number[] = [];
   #oldest = 0;
   #isDirty = false;

@@ -60,8 +60,8 @@ export class RecoveryFeature implements ShardFeature<"describe" | "reassign"> {
   }
 
   /**
-   * The cleanup deletes all pages of the slots that the shard loses, so garbage collection must not look for them. Returns
-   * false, without effect, if items of its queues are not in memory.
+   * The cleanup deletes all pages of the slots that the shard loses, so garbage collection must not look for them.
+   * Returns false, without effect, if items of its queues are not in memory.
    */
   leaveGarbageOutside(owned: Reassignment["owned"]): boolean {
     const { context } = this.#state;

@@ -13,7 +13,8 @@ const FETCH_MISSES_MAX = 256;
 
 /**
  * One run of the coordinator's fetch. It ignores locks and expiry, and needs no ReadIndex round, because the prepare
- * validates every row that the batch has used. Rows have the versions that WATCH uses, which also show a SWAPDB. The caller must have called `context.begin`.
+ * validates every row that the batch has used. Rows have the versions that WATCH uses, which also show a SWAPDB. The
+ * caller must have called `context.begin`.
  */
 export class FetchRun {
   readonly #state: CommandState;

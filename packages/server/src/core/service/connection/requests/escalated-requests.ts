@@ -11,11 +11,14 @@ const OVERTAKEN = errorReply(
 );
 
 /**
- * Sends the requests of one connection that shards have escalated on to the coordinator, in the order of the commands.
+ * Sends one connection's escalated requests to the cross-shard coordinator, in the order of the commands. A shard
+ * *escalates* a request when it hands the request back without running it, because a key is locked or is in another
+ * shard.
  *
- * A shard that has escalated a write also escalates the later writes of its pipeline, and the later reads of an escalated read
- * are repeated. The connection must start nothing while `count` is above 0. When everything in flight has been answered
- * or escalated, the escalated requests are therefore the last ones of their shards, and can run again without reordering.
+ * A shard that has escalated a write also escalates the later writes with the same pipeline id. If a read is escalated,
+ * the later reads of its shard are repeated. In addition, the connection must start no command while `count` is above
+ * 0. So once every request in flight has been answered or escalated, no later request to the same shard has taken
+ * effect, and the escalated requests can run without being reordered.
  */
 export class EscalatedRequests {
   /** The number of requests that wait to be sent to the coordinator. */
@@ -74,7 +77,11 @@ export class EscalatedRequests {
     return requests;
   }
 
-  /** Reads and writes can overtake each other, and a read that waits to be repeated goes first. */
+  /**
+   * Returns the oldest escalated requests that can be sent together. They are all reads or all writes, because a read
+   * and a write could overtake each other. The list ends before any read that waits to be repeated, because that read
+   * must run first.
+   */
   #dueAmong(requests: readonly InFlightRequest[]): InFlightRequest[] {
     const due: InFlightRequest[] = [];
     for (const request of requests) {
@@ -92,7 +99,8 @@ const isRunning = ({ reply, isEscalated, droppedBytes }: InFlightRequest): boole
 
 /**
  * Returns the escalated writes that can no longer run in order, because a later write to their shard may have taken
- * effect. A shard can forget an escalated pipeline, and the outcome of a write can be unknown.
+ * effect. That can happen because a shard remembers only a limited number of escalated pipeline ids, and because the
+ * outcome of the later write can be unknown.
  *
  * Writes in a client's own session have no guaranteed order, so they never fail for this reason.
  */

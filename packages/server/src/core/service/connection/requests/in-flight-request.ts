@@ -7,8 +7,9 @@ import { type CommandStatistics, recordReply, type Sender, type TimedRequest } f
 import type { TrackedRead } from "../../tracking/index.ts";
 
 /**
- * The `group` of a request that goes to the coordinator, which may not have a group yet. No command of a client goes to
- * the meta group, so that id is free.
+ * The `group` of a request that goes to the coordinator, the node that runs cross-shard requests. The coordinator's own
+ * Raft group may not exist yet, so this constant borrows the id of the meta group, which replicates the cluster map and
+ * receives no commands of clients.
  */
 export const COORDINATOR: GroupId = META_GROUP;
 
@@ -36,7 +37,7 @@ export interface RequestOwner extends Sender {
   /** Any replica may serve the client's reads. */
   readonly stale: boolean;
   onCompleted(request: InFlightRequest): void;
-  /** The shard has escalated the request without effect, so it has to be sent to the coordinator. */
+  /** The shard has escalated the request: it has not run the request, which has to be sent to the coordinator. */
   onEscalated(request: InFlightRequest): void;
   /** The node is retrying this read. */
   onRetried(request: InFlightRequest): void;
@@ -54,7 +55,10 @@ export class InFlightRequest extends ReplyEntry implements CostedRequest, TimedR
   /** The shard of `slot`, or COORDINATOR. */
   group: GroupId;
   readonly write: boolean;
-  /** The id shared by pipelined writes, so that a shard that escalates one also escalates the rest (`Request.pipelineId`). */
+  /**
+   * The id that a connection's pipelined writes share. A shard that escalates one of them also escalates the later ones
+   * (see `Request.pipelineId`).
+   */
   pipelineId: number = NO_PIPELINE;
   /** The result of `scriptIdOf` for a script, or of `combinedScriptId` for the scripts of a transaction. */
   script: number = NO_SCRIPT;
@@ -77,7 +81,7 @@ export class InFlightRequest extends ReplyEntry implements CostedRequest, TimedR
   overtaken = false;
   /** The size of the reply that was dropped. It is defined while the read waits to be repeated. */
   droppedBytes: number | undefined;
-  /** See `Request.traced`. */
+  /** The reply must also list the commands that scripts have called (see `Request.traced`). */
   traced = false;
   readonly owner: RequestOwner;
 

@@ -5,10 +5,11 @@
  * - Replies are sent in the order of the commands, whatever order the commands complete in.
  * - A read that may have seen an older state than an earlier read is repeated. So is a read whose reply was too large
  *   to buffer.
- * - Requests that a shard has escalated reach the coordinator in the order of the commands.
+ * - Requests that a shard has escalated (handed back without running them) reach the cross-shard coordinator in the
+ *   order of the commands.
  * - The output buffered for a client that does not read is bounded.
  *
- * It does not: parse commands or send them to shards.
+ * This folder does not parse commands or send them to shards.
  */
 export type { ClientSocket } from "./client-socket.ts";
 export { DeferredReply } from "./deferred-reply.ts";

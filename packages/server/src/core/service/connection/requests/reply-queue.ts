@@ -30,7 +30,10 @@ export class ReplyQueue {
   /** The size of the replies that wait for earlier ones, except for large replies. */
   waitingBytes = 0;
   #largeWaitingBytes = 0;
-  /** The number of reads to repeat, because they were overtaken or their replies were too large to buffer. */
+  /**
+   * The number of reads to repeat, because their replies were too large to buffer, or because they are `overtaken`,
+   * which means that an earlier read of their shard has to run again first.
+   */
   readsToRepeat = 0;
   /** The client has too much unread output. No command starts until the client has read it. */
   isBackedUp = false;
@@ -42,8 +45,8 @@ export class ReplyQueue {
   /** The number of replies that CLIENT REPLY still suppresses. */
   #silent = 0;
   /**
-   * Pub/sub messages wait until this entry is written. It is the latest command that may publish, or the latest waiting
-   * message.
+   * Pub/sub messages wait until this entry is written. The entry is either the latest command that may publish, or the
+   * latest message that is already waiting.
    */
   #messagesAfter: ReplyEntry | undefined;
   /** The messages that the running command has published to its own client. */
@@ -151,7 +154,7 @@ export class ReplyQueue {
         request.drop();
         return true;
       }
-      // An error shows no data, so it cannot be older than what the earlier read will see.
+      // An error reply contains no data, so it cannot be stale, and the read need not be repeated.
       request.overtaken = false;
       this.readsToRepeat -= 1;
     } else if (this.#isTooLargeToBuffer(request)) {
@@ -216,7 +219,10 @@ export class ReplyQueue {
     }
   }
 
-  /** A read has been escalated. It will run on the coordinator, and the later reads of its shard must follow it. */
+  /**
+   * A shard has escalated a read, that is, handed it back to be run by the cross-shard coordinator. The later reads of
+   * that shard must be repeated after this read.
+   */
   escalate(request: InFlightRequest): void {
     if (!request.overtaken) return this.overtake(request);
     request.overtaken = false;
@@ -256,7 +262,9 @@ export class ReplyQueue {
     this.length = 0;
   }
 
-  /** Gives the encoded replies to the socket, and returns their size in bytes. Of a large reply it gives one piece. */
+  /**
+   * Gives the encoded replies to the socket, and returns their size in bytes. A large reply is sent one piece per call.
+   */
   flush(): number {
     const { out, streamed } = this;
     let bytes = streamed.sendPiece();
@@ -294,8 +302,8 @@ export class ReplyQueue {
   #isTooLargeToBuffer(request: InFlightRequest): boolean {
     if (request.write) return false;
     // The oldest reply is dropped only if the client already has too much unread output, because the read would
-    // otherwise be repeated immediately. The replies that wait for it are not counted, because they cannot be sent
-    // before it.
+    // otherwise be repeated immediately. The later replies do not count as unread output here, because they cannot be
+    // sent before the oldest one.
     const oldest = request === this.#first;
     const bytes = replyBytes(request.reply as Reply);
     // A large reply is kept only if it can be sent at once, because only then does `ReplyMemory` limit it.

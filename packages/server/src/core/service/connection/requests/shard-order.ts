@@ -5,11 +5,13 @@ import { ReadWindow } from "./read-window.ts";
 
 /**
  * Counts one client's requests in flight to each shard, so that they take effect in the order in which they were sent.
- * Several reads or several writes may be in flight together, but never reads and writes.
+ * Several reads or several writes may be in flight together, but never a read and a write to the same shard.
  *
- * The coordinator counts as one more shard, but its requests may use any key. A request to it therefore waits for all
- * shards, and all shards wait for it. An *exclusive* request is one that its shard may escalate, such as a script that
- * may use undeclared keys. Requests to other shards wait for it too, because it may end up at the coordinator.
+ * The coordinator, which runs cross-shard requests, counts as one more shard, but its requests may use any key. A
+ * request to the coordinator therefore waits for the requests in flight to all shards, and the reverse also holds.
+ *
+ * An *exclusive* request is one that its shard may escalate (hand back to be run by the coordinator), such as a script
+ * that may use undeclared keys. While an exclusive request is in flight, requests to other shards wait too.
  */
 export class ShardOrder {
   /** The numbers of requests in flight, indexed by shard. */

@@ -44,7 +44,10 @@ const numbersOf = (items: readonly Reply[]): number[] =>
 class WatchedKeys {
   readonly keys: readonly Uint8Array[];
   readonly slot: Slot;
-  /** The client reads from a local replica. The versions must come from there too, or they could be newer than its reads. */
+  /**
+   * The client reads from a local replica. The versions must come from there too, or they could be newer than its
+   * reads.
+   */
   readonly stale: boolean;
   /** The memory that the keys have reserved from the shared input budget. */
   readonly bytes: number;
