@@ -41,7 +41,7 @@ class FakeNode {
       version: 1,
       level: LEVEL_NEWEST,
       get: (_slot, key) => rows.get(toLatin1(key)) ?? null,
-      head: (_slot, key) => rows.get(toLatin1(key)) ?? null,
+      metadata: (_slot, key) => rows.get(toLatin1(key)) ?? null,
       put: (_slot, key, row) => void rows.set(toLatin1(key), row),
       exists: (_slot, key) => rows.has(toLatin1(key)),
       delete: (_slot, key) => rows.delete(toLatin1(key)),

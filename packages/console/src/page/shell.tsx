@@ -76,7 +76,9 @@ export function Shell({ onSignOut }: { onSignOut(): void }) {
         {view === "" && cluster && <Overview cluster={cluster} />}
         {view === "cluster" && cluster && <Cluster cluster={cluster} />}
         {view === "activity" && <Activity cluster={cluster} />}
-        {view === "data" && refusal === undefined && <Data cluster={cluster} parameters={route.parameters} isDown={error !== undefined || cluster?.ok === false} />}
+        {view === "data" && refusal === undefined && (
+          <Data cluster={cluster} parameters={route.parameters} isDown={error !== undefined || cluster?.ok === false} />
+        )}
         {session.refusals.commands === undefined && <Terminal isShown={view === "commands"} />}
       </main>
     </>

@@ -1,4 +1,4 @@
-import { type CommandSpec, errorReply, CACHE_MISS } from "sherd/core/execution/commands";
+import { CACHE_MISS, type CommandSpec, errorReply } from "sherd/core/execution/commands";
 import { LSNS_PER_ENTRY, replaceMethods, type Sabotage } from "../node/index.ts";
 
 type Run = NonNullable<CommandSpec["run"]>;

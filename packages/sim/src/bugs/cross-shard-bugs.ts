@@ -10,7 +10,7 @@ import {
   ShardKeyHistory,
 } from "sherd/core/execution/state-machine";
 import { PinnedSnapshots } from "sherd/core/replication/replica";
-import type { RowHead } from "sherd/core/storage/store";
+import type { RowMetadata } from "sherd/core/storage/store";
 import { replaceMethods, type Sabotage } from "../node/index.ts";
 import type { Bug } from "./bug.ts";
 
@@ -27,7 +27,7 @@ export const patched = <Instance extends object>(
 });
 
 /** Gives a row that the batch has written the version that its key had before. */
-function withOldVersion<Row extends RowHead>(
+function withOldVersion<Row extends RowMetadata>(
   rows: BatchRows,
   slot: Slot,
   key: Uint8Array,
@@ -134,10 +134,10 @@ export const crossShardBugs: readonly Bug[] = [
     name: "speculative-run-escalates",
     what: "a run that has missed rows refers its script to the coordinator, so the replicas' caches decide",
     make: () =>
-      patched(RowContext, ({ referToCoordinator }) => ({
-        referToCoordinator() {
+      patched(RowContext, ({ escalate }) => ({
+        escalate() {
           this.missing.length = 0;
-          return referToCoordinator.call(this);
+          return escalate.call(this);
         },
       })),
     ...MIXED,
@@ -196,12 +196,12 @@ export const crossShardBugs: readonly Bug[] = [
     name: "watch-misses-batch",
     what: "WATCH does not notice a write by an earlier request of the same batch",
     make: () =>
-      patched(BatchRows, ({ get, head }) => ({
+      patched(BatchRows, ({ get, metadata }) => ({
         get(slot, key) {
           return withOldVersion(this, slot, key, get.call(this, slot, key));
         },
-        head(slot, key) {
-          return withOldVersion(this, slot, key, head.call(this, slot, key));
+        metadata(slot, key) {
+          return withOldVersion(this, slot, key, metadata.call(this, slot, key));
         },
       })),
     ...MIXED,

@@ -22,13 +22,13 @@ function judgedBy(wallMs: () => number, run: NonNullable<CommandSpec["run"]>): N
         const row = context.get(...place);
         return row && row.expiresAtMs !== 0 && row.expiresAtMs <= wallMs() ? null : row;
       },
-      head(...place) {
-        const row = context.head(...place);
+      metadata(...place) {
+        const row = context.metadata(...place);
         return row && row.expiresAtMs !== 0 && row.expiresAtMs <= wallMs() ? null : row;
       },
       exists: (...place) => {
         const exists = context.exists(...place);
-        return exists === true && view.head(...place) === null ? false : exists;
+        return exists === true && view.metadata(...place) === null ? false : exists;
       },
       put: (...place) => context.put(...place),
       delete(...place) {

@@ -1,5 +1,5 @@
 import { latin1, latin1Bytes } from "sherd/core/base";
-import { type CollectionPages, type CommandSpec, NIL_ARRAY, CACHE_MISS } from "sherd/core/execution/commands";
+import { CACHE_MISS, type CollectionPages, type CommandSpec, NIL_ARRAY } from "sherd/core/execution/commands";
 import { decodeKeyOffer, KEY_WAIT } from "sherd/core/execution/state-machine";
 import type { Request } from "sherd/core/node";
 import { idOf } from "sherd/core/storage/btree";

@@ -148,9 +148,9 @@ export const indexFalseNegative: Sabotage = {
     const createKeyspace = store.createKeyspace.bind(store);
     store.createKeyspace = (group, replica, system, done) =>
       createKeyspace(group, replica, system, (keyspace) => {
-        const head = keyspace.head.bind(keyspace);
-        keyspace.head = (slot, key) => {
-          const row = head(slot, key);
+        const metadata = keyspace.metadata.bind(keyspace);
+        keyspace.metadata = (slot, key) => {
+          const row = metadata(slot, key);
           return row === undefined && forgets(latin1(key)) ? null : row;
         };
         done(keyspace);
@@ -304,7 +304,7 @@ export const changedInFlush: Sabotage = inSpaces((keyspace) => {
 export const versionKept: Sabotage = inSpaces((keyspace) => {
   const editInPlace = keyspace.editInPlace.bind(keyspace);
   keyspace.editInPlace = (slot, name, length, version) =>
-    editInPlace(slot, name, length, version === undefined ? undefined : keyspace.head(slot, name)?.version);
+    editInPlace(slot, name, length, version === undefined ? undefined : keyspace.metadata(slot, name)?.version);
 });
 
 /** Rows that replies reference are not pinned, so they can be modified or overwritten before the replies are sent. */

@@ -49,7 +49,7 @@ export const transactionHalfDone: Sabotage = {
       version: context.version,
       level: context.level,
       get: (...place) => context.get(...place),
-      head: (...place) => context.head(...place),
+      metadata: (...place) => context.metadata(...place),
       exists: (...place) => context.exists(...place),
       put: (at, key, row) => (once(key) ? context.put(at, key, row) : undefined),
       delete: (at, key) => once(key) && context.delete(at, key),

@@ -15,7 +15,7 @@ import { type ConfState, type Entry, type GroupStart, type Ready, Role } from "s
 import type { ClusterMap } from "sherd/core/replication/cluster";
 import { decodeMessage, MessageTag } from "sherd/core/replication/messages";
 import type { Log } from "sherd/core/storage/wal";
-import { type NodeWatcher, LSNS_PER_ENTRY, type Lsn, REFERRED, type RowChange } from "../node/index.ts";
+import { LSNS_PER_ENTRY, type Lsn, type NodeWatcher, REFERRED, type RowChange } from "../node/index.ts";
 import { Violation, type World } from "../world/index.ts";
 import { ConfigurationHistory, NodeConfigurations } from "./configurations.ts";
 import { Durability } from "./durability.ts";
@@ -320,10 +320,7 @@ export function compareStates(states: readonly ReplicaState[]): void {
     const other = first.get(lsn);
     if (other === undefined) first.set(lsn, state);
     else if (other.digest !== state.digest) {
-      throw new Violation(
-        "replicas have identical rows",
-        `${lsn}: the rows of ${other.node} and ${state.node} differ`,
-      );
+      throw new Violation("replicas have identical rows", `${lsn}: the rows of ${other.node} and ${state.node} differ`);
     }
   }
 }

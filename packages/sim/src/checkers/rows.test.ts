@@ -122,7 +122,9 @@ test("ignores a keyspace that is not live", () => {
 test("checks the key counts and the expiry index", () => {
   const found = (...beside: readonly [string, Uint8Array][]): (() => void) => {
     const rows = reference();
-    rows.applied(group, 9 * LSNS_PER_ENTRY, [{ slot: slot(5), key: "e", row: { version: 9, checksum: 0, expiresAtMs: 700 } }]);
+    rows.applied(group, 9 * LSNS_PER_ENTRY, [
+      { slot: slot(5), key: "e", row: { version: 9, checksum: 0, expiresAtMs: 700 } },
+    ]);
     const all = image(9, { a: row(7, "z"), e: row(9, "", 700) });
     return () => rows.check("n1", new Map([...all, ...beside]));
   };

@@ -177,7 +177,8 @@ export class SessionTable {
     const ran = logged.find((one) => one.position === position);
     const last = logged.findLast((one) => one.position < position && mustRun(state, one));
     const follows =
-      before === undefined || (before < lsn && (last === undefined || before >= index * LSNS_PER_ENTRY + last.position));
+      before === undefined ||
+      (before < lsn && (last === undefined || before >= index * LSNS_PER_ENTRY + last.position));
     if (ran?.name !== command || !mayRun(state, ran, lsn) || !follows) {
       throw broken(
         group,

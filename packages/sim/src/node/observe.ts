@@ -1,11 +1,11 @@
 import { assert, crc32, type GroupId, LEVEL_1, latin1, type Slot } from "sherd/core/base";
 import type { PeerLinks } from "sherd/core/env";
 import {
+  CACHE_MISS,
   type CollectionPages,
   type CommandContext,
   type CommandSpec,
   NEEDS_COORDINATOR,
-  CACHE_MISS,
   type RowEdit,
   slotFor,
   type TransactionSlices,
@@ -17,7 +17,7 @@ import { type Coverage, Violation } from "../world/index.ts";
 import { replaceMethods } from "./observed-raft.ts";
 import type { SimProcess } from "./process.ts";
 import type { CommandOf } from "./sabotage.ts";
-import { type NodeWatcher, LSNS_PER_ENTRY, REFERRED, type RowChange, storedRow } from "./watcher.ts";
+import { LSNS_PER_ENTRY, type NodeWatcher, REFERRED, type RowChange, storedRow } from "./watcher.ts";
 
 type Run = NonNullable<CommandSpec["run"]>;
 
@@ -123,8 +123,8 @@ function watchPages(values: CollectionPages, rows: string[]): CollectionPages {
     },
     editPage(slot, value, edit) {
       const { number, at, after, counts, child } = edit;
-      const parts = child === undefined ? [edit.key, edit.tail, edit.value] : [child.key, child.body];
-      const entry = [...parts.map((bytes) => crc32(bytes)), child?.child, child?.below].join();
+      const parts = child === undefined ? [edit.key, edit.suffix, edit.value] : [child.key, child.body];
+      const entry = [...parts.map((bytes) => crc32(bytes)), child?.child, child?.subtreeCount].join();
       rows.push(`edit ${slot} ${value} ${number} ${at} ${after} ${entry} ${counts?.join()}`);
       values.editPage(slot, value, edit);
     },
@@ -192,7 +192,7 @@ function watchContext(context: CommandContext, rows: string[], changes: RowChang
       return found;
     },
     ...(context.editRow !== undefined && { editRow }),
-    head: (slot, key) => context.head(slot, key),
+    metadata: (slot, key) => context.metadata(slot, key),
     exists: (slot, key) => context.exists(slot, key),
     put(slot, keyBytes, row) {
       notePut(slotFor(slot, keyBytes), context.latin1(keyBytes), row);
@@ -226,7 +226,7 @@ function watchContext(context: CommandContext, rows: string[], changes: RowChang
     get workLeft() {
       return context.workLeft;
     },
-    referToCoordinator: () => context.referToCoordinator?.() === true,
+    escalate: () => context.escalate?.() === true,
     scripts: context.scripts,
     slices: context.slices,
     history: context.history,

@@ -43,7 +43,8 @@ interface ListProps {
 
 function List({ title, note, loaded: { value, error }, columns, minor, empty, rows }: ListProps) {
   const missing = value?.missing ?? [];
-  const lacks = error === undefined ? missing.length > 0 && `without ${missing.join(", ")}` : `outdated: ${error.message}`;
+  const lacks =
+    error === undefined ? missing.length > 0 && `without ${missing.join(", ")}` : `outdated: ${error.message}`;
   return (
     <Card title={title} note={value && (lacks || note)}>
       <div class="short">

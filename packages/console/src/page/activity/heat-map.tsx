@@ -93,7 +93,9 @@ export function HeatMap({ series }: { readonly series: Series<LoadSample> }) {
         </div>
       </div>
       <div class="pager">
-        <span aria-live={pointed && "polite"}>{value === undefined || (value === 0 && !pointed) ? "No commands were recorded." : reading}</span>
+        <span aria-live={pointed && "polite"}>
+          {value === undefined || (value === 0 && !pointed) ? "No commands were recorded." : reading}
+        </span>
         <span class="tools muted" aria-hidden="true">
           0 <i class="scale" /> {rate(max)}
         </span>

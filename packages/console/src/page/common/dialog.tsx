@@ -40,7 +40,11 @@ export function Dialog({ title, action, isDangerous = false, onConfirm, onClose,
     onConfirm().then(() => settle(), settle);
   };
   return (
-    <dialog ref={dialog} aria-labelledby={titleId} onClose={() => (isSent.current ? dialog.current?.showModal() : onClose())}>
+    <dialog
+      ref={dialog}
+      aria-labelledby={titleId}
+      onClose={() => (isSent.current ? dialog.current?.showModal() : onClose())}
+    >
       <form onSubmit={submit}>
         <h2 id={titleId}>{title}</h2>
         {children}

@@ -123,7 +123,10 @@ function KeyList({ database, rows, selected, isLoading }: KeyListProps) {
       }),
     [rows, database],
   );
-  const stop = Math.max(0, links.findIndex(({ name }) => name === selected));
+  const stop = Math.max(
+    0,
+    links.findIndex(({ name }) => name === selected),
+  );
   return (
     <ul class="keys" aria-busy={isLoading} onKeyDown={moveBetweenRows}>
       {links.map(({ name, type, href, text }, at) => (

@@ -41,9 +41,15 @@ export function StringValue({ database, keyBytes, version, editor, length }: Pro
         )}
       </div>
       <Failure error={pages.error} />
-      {text && <pre key={pages.number} tabIndex={0}>{text.plain ?? text.escaped}</pre>}
+      {text && (
+        <pre key={pages.number} tabIndex={0}>
+          {text.plain ?? text.escaped}
+        </pre>
+      )}
       <Pager
-        label={part ? describePart(part.offset, part.offset + part.bytes.length, isLong, text?.plain !== undefined) : ""}
+        label={
+          part ? describePart(part.offset, part.offset + part.bytes.length, isLong, text?.plain !== undefined) : ""
+        }
         onPrevious={pages.onPrevious}
         onNext={pages.onNext}
       />
@@ -87,9 +93,19 @@ export function CollectionValue({
       </div>
       <Failure error={pages.error} />
       {rows.length > 0 && (
-        <Table key={pages.number} label="Elements" columns={[...collection.columns, ">Actions"]} onKeyDown={moveBetweenRows}>
+        <Table
+          key={pages.number}
+          label="Elements"
+          columns={[...collection.columns, ">Actions"]}
+          onKeyDown={moveBetweenRows}
+        >
           {rows.map((element, at) => (
-            <Row key={identityOf(element, at)} {...{ element, editor, collection }} isFirst={at === 0} isLoading={pages.isLoading} />
+            <Row
+              key={identityOf(element, at)}
+              {...{ element, editor, collection }}
+              isFirst={at === 0}
+              isLoading={pages.isLoading}
+            />
           ))}
         </Table>
       )}
@@ -160,7 +176,9 @@ export function LongText({ label, bytes }: { readonly label: string; readonly by
   return (
     <section class="long" aria-label={label}>
       <h3>{label}</h3>
-      <pre key={offset} tabIndex={0}>{text}</pre>
+      <pre key={offset} tabIndex={0}>
+        {text}
+      </pre>
       <Pager
         label={describePart(offset, end, offset > 0 || end < bytes.length, plain)}
         onPrevious={offset > 0 ? () => setOffsets(offsets.slice(0, -1)) : undefined}

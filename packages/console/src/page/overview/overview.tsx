@@ -39,7 +39,11 @@ export function Overview({ cluster }: { readonly cluster: ClusterView }) {
         </ul>
       </section>
       <Tiles cluster={cluster} />
-      {history.value === undefined ? <Failure error={history.error} /> : <Charts series={history.value} cluster={cluster} />}
+      {history.value === undefined ? (
+        <Failure error={history.error} />
+      ) : (
+        <Charts series={history.value} cluster={cluster} />
+      )}
     </>
   );
 }

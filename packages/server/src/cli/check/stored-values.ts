@@ -311,14 +311,14 @@ class TreeCheck {
 
   /** Verifies a subtree and returns its number of elements. */
   async #subtree(number: number, page: Uint8Array): Promise<number> {
-    const { level, entries, children, overflowPages: rests, sortKeys: places } = inspectPage(page);
-    await this.#visit(rests, OVERFLOW_PAGES_AT_ONCE);
-    if (level === 0) {
-      for (const place of places) {
-        if (this.#last !== undefined && !mayFollow(place, this.#last)) {
+    const { height, entries, children, overflowPages, sortKeys } = inspectPage(page);
+    await this.#visit(overflowPages, OVERFLOW_PAGES_AT_ONCE);
+    if (height === 0) {
+      for (const sortKey of sortKeys) {
+        if (this.#last !== undefined && !mayFollow(sortKey, this.#last)) {
           throw new CorruptValue(`the elements of its page ${number} are out of order`);
         }
-        this.#last = place;
+        this.#last = sortKey;
       }
       return entries;
     }
@@ -326,8 +326,8 @@ class TreeCheck {
     const below = await this.#pagesOf(children.map((child) => child.page));
     for (const [at, child] of children.entries()) {
       const childPage = below[at] as Uint8Array;
-      const found = inspectPage(childPage).level === level - 1 ? await this.#subtree(child.page, childPage) : -1;
-      if (found < 0) throw new CorruptValue(`its page ${child.page} is not one tree level below page ${number}`);
+      const found = inspectPage(childPage).height === height - 1 ? await this.#subtree(child.page, childPage) : -1;
+      if (found < 0) throw new CorruptValue(`its page ${child.page} is not one tree height below page ${number}`);
       if (found !== child.elementCount) {
         throw new CorruptValue(
           `page ${number} records ${child.elementCount} elements for page ${child.page}, which has ${found}`,

@@ -39,19 +39,19 @@ interface Collection {
 
 const scoreText = (score: number): string => (Number.isFinite(score) ? String(score) : score > 0 ? "inf" : "-inf");
 
-function fieldOf({ tail, value }: Element, timeMs: number): Item | undefined {
+function fieldOf({ suffix, value }: Element, timeMs: number): Item | undefined {
   const expiresAtMs = stored.expiryOfField(value);
   if (expiresAtMs !== 0 && expiresAtMs <= timeMs) return undefined;
-  return withFieldExpiry([tail, value.subarray(stored.headerBytesOf(value[0]))], expiresAtMs);
+  return withFieldExpiry([suffix, value.subarray(stored.headerBytesOf(value[0]))], expiresAtMs);
 }
 
 const COLLECTIONS: Readonly<Partial<Record<RowKind, Collection>>> = {
   [RowKind.hash]: { type: "hash", itemOf: fieldOf },
   [RowKind.list]: { type: "list", itemOf: ({ value }) => [value] },
-  [RowKind.set]: { type: "set", itemOf: ({ tail }) => [tail] },
+  [RowKind.set]: { type: "set", itemOf: ({ suffix }) => [suffix] },
   [RowKind.sortedSet]: {
     type: "zset",
-    itemOf: ({ key, tail }) => [tail, Buffer.from(scoreText(stored.scoreOfKey(key)), "latin1")],
+    itemOf: ({ key, suffix }) => [suffix, Buffer.from(scoreText(stored.scoreOfKey(key)), "latin1")],
   },
 };
 

@@ -81,7 +81,10 @@ test.each<[RdbTarget, number, RdbTarget]>([
       { type: "hash", count: 1, earliestExpiryMs: expiresAtMs, fields: [{ name, value: name, expiresAtMs }] },
       vendor,
     );
-  const words = [...["restore", "k", "0"].map(bytesOf), withTrailer(payloadOf(5_000, source).subarray(0, -10), version)];
+  const words = [
+    ...["restore", "k", "0"].map(bytesOf),
+    withTrailer(payloadOf(5_000, source).subarray(0, -10), version),
+  ];
   const action = await new Translator({ only: undefined }, new TtlHolder(), 0, target).next({ words, end: 0 });
   expect(action.kind === "command" ? action.command[3] : action).toEqual(payloadOf(HELD, target));
 });

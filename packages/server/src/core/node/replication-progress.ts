@@ -1,9 +1,9 @@
 import { ByteWriter, type GroupId, groupId, type Slot, u32At } from "../base/index.ts";
 import {
+  CACHE_MISS,
   type CommandSpec,
   defineInternalCommand,
   integer,
-  CACHE_MISS,
   type Reply,
 } from "../execution/commands/index.ts";
 import { Opcode } from "../execution/state-machine/index.ts";

@@ -242,7 +242,11 @@ export class HostAgent {
     nodes.set(name, hosted);
   }
 
-  async #transition(nodeRef: NodeRef, wish: DesiredState, act: (node: HostedNode) => Promise<void>): Promise<NodeReport> {
+  async #transition(
+    nodeRef: NodeRef,
+    wish: DesiredState,
+    act: (node: HostedNode) => Promise<void>,
+  ): Promise<NodeReport> {
     const { location, node } = this.#node(nodeRef);
     await this.#onDisk(() => location.setDesiredState(nodeRef.name, wish));
     await act(node);

@@ -22,7 +22,7 @@ import { isWord, word } from "./keywords.ts";
 import { integer } from "./replies.ts";
 import { changesPages, openToChange, saveChanges } from "./string-pages.ts";
 import { checksWithLimit, growsTooLong, isString, putChanged, toChange, WRONG_TYPE } from "./string-row.ts";
-import { type CommandContext, type CommandSpec, NIL, CACHE_MISS, ONE_KEY, type Reply } from "./types.ts";
+import { CACHE_MISS, type CommandContext, type CommandSpec, NIL, ONE_KEY, type Reply } from "./types.ts";
 
 const INVALID_TYPE = err(
   "Invalid bitfield type. Use something like i16 u8. Note that u64 is not supported but i64 is.",

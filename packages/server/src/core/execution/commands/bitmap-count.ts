@@ -11,7 +11,7 @@ import { integer } from "./replies.ts";
 import { openPaged, stringLength } from "./string-pages.ts";
 import { isInverted, rangeWithin } from "./string-range.ts";
 import { isString, WRONG_TYPE } from "./string-row.ts";
-import { type CommandContext, type CommandSpec, CACHE_MISS, ONE_KEY, type Reply, ZERO } from "./types.ts";
+import { CACHE_MISS, type CommandContext, type CommandSpec, ONE_KEY, type Reply, ZERO } from "./types.ts";
 
 type Answer = Reply | typeof CACHE_MISS;
 

@@ -18,7 +18,7 @@ import { word } from "./keywords.ts";
 import { integer } from "./replies.ts";
 import { changesPages, extentsOf, openPaged, openToChange, saveChanges, stringLength } from "./string-pages.ts";
 import { checksWithLimit, isString, putChanged, putString, toChange, WRONG_TYPE } from "./string-row.ts";
-import { type CommandContext, type CommandSpec, CACHE_MISS, ONE, ONE_KEY, type Reply, ZERO } from "./types.ts";
+import { CACHE_MISS, type CommandContext, type CommandSpec, ONE, ONE_KEY, type Reply, ZERO } from "./types.ts";
 
 type Answer = Reply | typeof CACHE_MISS;
 
@@ -266,7 +266,7 @@ function combine(context: CommandContext, slot: Slot, args: readonly Uint8Array[
   const combination = combinationOf(args[0] as Uint8Array, context.level);
   if (combination === undefined) return SYNTAX_ERROR;
   const key = args[1] as Uint8Array;
-  let isCached = context.head(slot, key) !== undefined;
+  let isCached = context.metadata(slot, key) !== undefined;
   const rows: (Row | null)[] = [];
   let sum = 0;
   let longest = 0;

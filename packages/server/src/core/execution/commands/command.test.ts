@@ -13,7 +13,7 @@ import type { Row } from "../../storage/store/index.ts";
 import { testScripts } from "../scripting/testing/scripts.ts";
 import { allCommands, commandByName, findCommand, findSubcommand, isWrite, validateCommand } from "./index.ts";
 import { MapPages } from "./testing/map-pages.ts";
-import { type CommandContext, type CommandSpec, NIL, CACHE_MISS, OK, ONE, ZERO } from "./types.ts";
+import { CACHE_MISS, type CommandContext, type CommandSpec, NIL, OK, ONE, ZERO } from "./types.ts";
 
 const bytes = latin1Bytes;
 const spec = (name: string): CommandSpec => {
@@ -74,7 +74,7 @@ class Rows implements CommandContext {
   get(_slot: number, key: Uint8Array): Row | null | undefined {
     return this.absent.has(latin1(key)) ? undefined : (this.rows.get(latin1(key)) ?? null);
   }
-  head(_slot: number, key: Uint8Array): Row | null | undefined {
+  metadata(_slot: number, key: Uint8Array): Row | null | undefined {
     return this.get(_slot, key);
   }
   put(_slot: number, key: Uint8Array, row: Row): void {

@@ -8,7 +8,7 @@ import { exact, INT64_MIN, isInt64, parseInt64, parseShortInteger, parseWhole } 
 import { bulk } from "./replies.ts";
 import { readRange, stringLength } from "./string-pages.ts";
 import { isString, putString, WRONG_TYPE } from "./string-row.ts";
-import { type CommandContext, type CommandSpec, CACHE_MISS, ONE_KEY, type Reply } from "./types.ts";
+import { CACHE_MISS, type CommandContext, type CommandSpec, ONE_KEY, type Reply } from "./types.ts";
 
 type Answer = Reply | typeof CACHE_MISS;
 

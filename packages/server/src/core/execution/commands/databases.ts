@@ -7,7 +7,7 @@ import { moves } from "./events/key-rules.ts";
 import { parseInt64 } from "./integer-text.ts";
 import { slotFor } from "./slots.ts";
 import { pagedIfLarge } from "./string-pages.ts";
-import { type CommandSpec, CACHE_MISS, ONE, ONE_KEY, type Reply, ZERO } from "./types.ts";
+import { CACHE_MISS, type CommandSpec, ONE, ONE_KEY, type Reply, ZERO } from "./types.ts";
 
 /** From this format level on, databases other than 0 exist. */
 export const LEVEL_OF_DATABASES = 2;
@@ -46,7 +46,7 @@ export const databaseCommands: readonly CommandSpec[] = defineCommands("generic"
       const to = context.slotIn(databaseNamed(args[1] as Uint8Array) as number, slot);
       if (databaseOf(to) === databaseOf(slot)) return SAME_OBJECTS;
       const row = context.get(slot, key);
-      const target = context.head(to, key);
+      const target = context.metadata(to, key);
       if (row === undefined || target === undefined) return CACHE_MISS;
       if (row === null || target !== null) return ZERO;
       // A collection's pages are stored under its database, so they have to be copied.

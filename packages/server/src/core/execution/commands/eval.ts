@@ -4,11 +4,11 @@ import { err, errorReply, NOT_AN_INTEGER } from "./errors.ts";
 import { parseInt64 } from "./integer-text.ts";
 import { array, bulk, integer } from "./replies.ts";
 import {
+  type CACHE_MISS,
   type CommandContext,
   type CommandSpec,
   type Handler,
   NO_KEYS,
-  type CACHE_MISS,
   OK,
   type Reply,
   type ScriptCall,

@@ -10,10 +10,10 @@ import { word } from "./keywords.ts";
 import { pagedIfLarge } from "./string-pages.ts";
 import { NONDETERMINISTIC_OUTPUT } from "./tips.ts";
 import {
+  CACHE_MISS,
   type CommandContext,
   type CommandSpec,
   type Handler,
-  CACHE_MISS,
   ONE,
   ONE_KEY,
   type Reply,
@@ -96,7 +96,7 @@ function setExpiry(name: string, form: ExpireForm): Pick<ShardCommand, "check" |
 
 function getExpiry(form: ExpireForm): Handler {
   return (context, slot, args) => {
-    const row = context.head(slot, args[0] as Uint8Array);
+    const row = context.metadata(slot, args[0] as Uint8Array);
     if (row === undefined) return CACHE_MISS;
     if (row === null) return NO_KEY;
     if (row.expiresAtMs === 0) return NO_EXPIRY;

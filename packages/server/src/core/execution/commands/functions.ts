@@ -13,12 +13,12 @@ import {
 } from "./libraries.ts";
 import { array, bulk, bulkText, integer, mapOf } from "./replies.ts";
 import {
+  CACHE_MISS,
   type CommandContext,
   type CommandSpec,
   type Handler,
   NIL,
   NO_KEYS,
-  CACHE_MISS,
   OK,
   type Reply,
 } from "./types.ts";

@@ -16,9 +16,9 @@ import { pagedIfLarge } from "./string-pages.ts";
 import { MULTI_SHARD, SUM } from "./tips.ts";
 import {
   ALL_KEYS,
+  CACHE_MISS,
   type CommandContext,
   type CommandSpec,
-  CACHE_MISS,
   OK,
   ONE,
   ONE_KEY,
@@ -82,7 +82,7 @@ function rename(
   const from = args[0] as Uint8Array;
   const to = args[1] as Uint8Array;
   const row = context.get(slot, from);
-  const target = context.head(slot, to);
+  const target = context.metadata(slot, to);
   if (row === undefined || target === undefined) return CACHE_MISS;
   if (row === null) return NO_SUCH_KEY;
   if (onlyNew && target !== null) return ZERO;
@@ -221,7 +221,7 @@ export const genericCommands: readonly CommandSpec[] = defineCommands("generic",
     replies: ["simple"],
     cost: READS_NO_VALUE,
     run(context, slot, args) {
-      const row = context.head(slot, args[0] as Uint8Array);
+      const row = context.metadata(slot, args[0] as Uint8Array);
       if (row === undefined) return CACHE_MISS;
       return row === null ? NONE : { type: "simple", text: TYPE_NAMES[row.kind] };
     },
@@ -290,7 +290,7 @@ export const genericCommands: readonly CommandSpec[] = defineCommands("generic",
       const options = copyOptions(args);
       if ("type" in options) return options;
       const at = options.database === undefined ? slot : context.slotIn(options.database, slot);
-      const target = context.head(at, to);
+      const target = context.metadata(at, to);
       if (row === undefined || target === undefined) return CACHE_MISS;
       if (databaseOf(at) === databaseOf(slot) && bytesEqual(from, to)) return SAME_OBJECTS;
       if (row === null || (target !== null && !options.replaces)) return ZERO;

@@ -12,7 +12,7 @@ import { word } from "./keywords.ts";
 import { integer } from "./replies.ts";
 import { openPaged } from "./string-pages.ts";
 import { ALL_SHARDS, ALL_SUCCEEDED, NONDETERMINISTIC_OUTPUT, SPECIAL_REPLY } from "./tips.ts";
-import { type CommandContext, type CommandSpec, NIL, CACHE_MISS, ONE, type Reply, SUBCOMMAND_KEY } from "./types.ts";
+import { CACHE_MISS, type CommandContext, type CommandSpec, NIL, ONE, type Reply, SUBCOMMAND_KEY } from "./types.ts";
 
 /** Up to this length, Redis uses the `embstr` encoding. */
 const EMBEDDED_BYTES_MAX = 44;
@@ -68,7 +68,7 @@ const samplesOf = (args: readonly Uint8Array[]): number =>
  */
 function bytesOf(context: CommandContext, slot: Slot, args: readonly Uint8Array[]): HandlerResult {
   const key = args[1] as Uint8Array;
-  const head = context.head(slot, key);
+  const head = context.metadata(slot, key);
   if (head === undefined) return CACHE_MISS;
   if (head === null) return NIL;
   const bytes = key.length + head.payload.length + ROW_OVERHEAD_BYTES;

@@ -7,7 +7,7 @@ import { word } from "./keywords.ts";
 import { bulk, integer } from "./replies.ts";
 import { readString, stringLength } from "./string-pages.ts";
 import { isString } from "./string-row.ts";
-import { type CommandContext, type CommandSpec, CACHE_MISS, type Reply, TWO_KEYS } from "./types.ts";
+import { CACHE_MISS, type CommandContext, type CommandSpec, type Reply, TWO_KEYS } from "./types.ts";
 
 const LEN_OR_IDX = err("If you want both the length and indexes, please just use IDX.");
 const NO_STRINGS = err("The specified keys must contain string values");

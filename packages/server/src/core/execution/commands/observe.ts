@@ -4,7 +4,7 @@ import { NO_EVENTS } from "./events/rules.ts";
 import type { EventRule } from "./events/types.ts";
 import { array, integer } from "./replies.ts";
 import { slotFor } from "./slots.ts";
-import { ALL_KEYS, type CommandSpec, type Handler, CACHE_MISS, type Reply } from "./types.ts";
+import { ALL_KEYS, CACHE_MISS, type CommandSpec, type Handler, type Reply } from "./types.ts";
 
 /** What a shard has seen of some keys at one moment. */
 export interface Observation {
@@ -38,7 +38,7 @@ const observe =
     let lastChange = 0;
     let existing = 0;
     for (const key of keys) {
-      const row = context.head(slot, key);
+      const row = context.metadata(slot, key);
       if (row === undefined) isComplete = false;
       else lastChange = Math.max(lastChange, history.lastChangeOf(slotFor(slot, key), key));
       if (row) existing += 1;

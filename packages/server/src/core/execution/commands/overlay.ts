@@ -9,7 +9,7 @@ import {
   mapKeyOf,
   type Slot,
 } from "../../base/index.ts";
-import { type FoundKey, newRow, type Row, type RowHead } from "../../storage/store/index.ts";
+import { type FoundKey, newRow, type Row, type RowMetadata } from "../../storage/store/index.ts";
 import type { EventRecorder, Presence } from "./events/types.ts";
 import { OverlayDatabases } from "./overlay-databases.ts";
 import { OverlayPages } from "./overlay-pages.ts";
@@ -80,8 +80,8 @@ export class Overlay implements TransactionRows {
     return this.databases?.isFlushed(slot) === true;
   }
 
-  referToCoordinator(): boolean {
-    return this.#under.referToCoordinator?.() === true;
+  escalate(): boolean {
+    return this.#under.escalate?.() === true;
   }
 
   /**
@@ -104,10 +104,10 @@ export class Overlay implements TransactionRows {
     return changed.row;
   }
 
-  head(slot: Slot, key: Uint8Array): RowHead | null | undefined {
+  metadata(slot: Slot, key: Uint8Array): RowMetadata | null | undefined {
     const changed = this.#changes.get(this.#nameOf(slot, key));
     if (changed !== undefined) return changed.row;
-    return this.#isFlushed(slot) ? null : this.#under.head(slot, key);
+    return this.#isFlushed(slot) ? null : this.#under.metadata(slot, key);
   }
 
   accessCountOf(): undefined {

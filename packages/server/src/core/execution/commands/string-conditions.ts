@@ -9,12 +9,12 @@ import { type Condition, conditionOf } from "./string-options.ts";
 import { readString, stringLength } from "./string-pages.ts";
 import { isString, WRONG_TYPE } from "./string-row.ts";
 import {
+  CACHE_MISS,
   type CommandContext,
   type CommandSpec,
   type Handler,
   NIL,
   NO_KEYS,
-  CACHE_MISS,
   ONE,
   ONE_KEY,
   type Reply,
@@ -56,9 +56,7 @@ export function meetsCondition(
   }
   if (stringLength(row) !== operand.length) return !wantsEqual;
   const bytes = readString(context, slot, key, row);
-  return bytes === undefined || !context.charge(bytes.length)
-    ? CACHE_MISS
-    : bytesEqual(bytes, operand) === wantsEqual;
+  return bytes === undefined || !context.charge(bytes.length) ? CACHE_MISS : bytesEqual(bytes, operand) === wantsEqual;
 }
 
 /** `condition` is undefined if its name is unknown. As in Redis, that is an error only if the key holds a string. */

@@ -13,11 +13,11 @@ import { bulkOf, checksWithLimit, isString, putString, valueTooLong } from "./st
 import { ALL_SUCCEEDED, MULTI_SHARD } from "./tips.ts";
 import {
   ALL_KEYS,
+  CACHE_MISS,
   type CommandContext,
   type CommandSpec,
   NIL,
   NO_KEYS,
-  CACHE_MISS,
   OK,
   ONE,
   type Reply,
@@ -110,7 +110,7 @@ function setAllWithOptions(
   if (typeof expiry !== "number") return expiry;
   const keys = keysOfPairs(args);
   const found = existing(context, slot, args.slice(1, pairsEnd(args)));
-  const heads = keepTtl ? keys.map((key) => context.head(slot, key)) : [];
+  const heads = keepTtl ? keys.map((key) => context.metadata(slot, key)) : [];
   if (found === undefined || heads.includes(undefined)) return CACHE_MISS;
   if ((nx && found > 0) || (xx && found < keys.length)) return ZERO;
   for (const [at, key] of keys.entries())

@@ -18,7 +18,7 @@ import {
   toChange,
   WRONG_TYPE,
 } from "./string-row.ts";
-import { type CommandContext, type CommandSpec, CACHE_MISS, ONE_KEY, type Reply, ZERO } from "./types.ts";
+import { CACHE_MISS, type CommandContext, type CommandSpec, ONE_KEY, type Reply, ZERO } from "./types.ts";
 
 type Answer = Reply | typeof CACHE_MISS;
 
@@ -95,7 +95,7 @@ function append(context: CommandContext, slot: Slot, args: readonly Uint8Array[]
 
 function strlen(context: CommandContext, slot: Slot, args: readonly Uint8Array[]): Answer {
   const key = args[0] as Uint8Array;
-  const head = context.head(slot, key);
+  const head = context.metadata(slot, key);
   if (head === undefined) return CACHE_MISS;
   if (head === null) return ZERO;
   if (head.kind === RowKind.string) return integer(head.payload.length);

@@ -1,13 +1,13 @@
 import { LEVEL_3, type Level, type Slot, STRING_BYTES_MAX, VALUE_BYTES_MAX } from "../../base/index.ts";
-import { newRow, type Row, type RowHead, RowKind } from "../../storage/store/index.ts";
+import { newRow, type Row, RowKind, type RowMetadata } from "../../storage/store/index.ts";
 import { err, errorReply } from "./errors.ts";
 import { pagedIfLarge, readString } from "./string-pages.ts";
-import { type CommandContext, type CommandSpec, NIL, CACHE_MISS, type Reply } from "./types.ts";
+import { CACHE_MISS, type CommandContext, type CommandSpec, NIL, type Reply } from "./types.ts";
 
 export const WRONG_TYPE: Reply = errorReply("WRONGTYPE", "Operation against a key holding the wrong kind of value");
 
 /** Returns true if a string command can use the row. A missing key counts as an empty string. */
-export const isString = (row: RowHead | null): boolean =>
+export const isString = (row: RowMetadata | null): boolean =>
   row === null || row.kind === RowKind.string || row.kind === RowKind.pagedString;
 
 /** Returns the reply of GET for a row that `isString`. */

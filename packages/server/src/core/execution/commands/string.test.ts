@@ -11,7 +11,7 @@ import {
   VALUE_BYTES_MAX,
 } from "../../base/index.ts";
 import type { RowKind } from "../../storage/store/index.ts";
-import { type CommandSpec, commandByName, levelOf, CACHE_MISS, type Reply, validateCommand } from "./index.ts";
+import { CACHE_MISS, type CommandSpec, commandByName, levelOf, type Reply, validateCommand } from "./index.ts";
 import { Rows } from "./testing/rows.ts";
 
 const NOW_MS = 1_700_000_000_000;

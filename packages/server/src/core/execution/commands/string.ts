@@ -12,11 +12,11 @@ import { conditionOf, expiryOf, stringOptions } from "./string-options.ts";
 import { pagedIfLarge } from "./string-pages.ts";
 import { bulkOf, CHECK_VALUE, checksWithLimit, isString, putString, valueTooLong, WRONG_TYPE } from "./string-row.ts";
 import {
+  CACHE_MISS,
   type CommandContext,
   type CommandSpec,
   NIL,
   NO_KEYS,
-  CACHE_MISS,
   OK,
   ONE,
   ONE_KEY,
@@ -34,7 +34,7 @@ type HandlerResult = Reply | typeof CACHE_MISS;
 /** Runs SET with options. This is a separate function so that plain SET allocates nothing for options. */
 function setWithOptions(context: CommandContext, slot: Slot, args: readonly Uint8Array[]): HandlerResult {
   const key = args[0] as Uint8Array;
-  const row = context.head(slot, key);
+  const row = context.metadata(slot, key);
   if (row === undefined) return CACHE_MISS;
   const options = stringOptions("set", args, 2);
   if (options === undefined) return SYNTAX_ERROR;
@@ -198,7 +198,7 @@ export const stringCommands: readonly CommandSpec[] = defineCommands("string", [
     ...CHECK_VALUE,
     run(context, slot, args) {
       const key = args[0] as Uint8Array;
-      const row = context.head(slot, key);
+      const row = context.metadata(slot, key);
       if (row === undefined) return CACHE_MISS;
       if (row !== null) return ZERO;
       putString(context, slot, key, args[1] as Uint8Array, 0);

@@ -4,12 +4,12 @@ import fc from "fast-check";
 import { expect, test } from "vitest";
 import { crc32, LEVEL_2_REQUEST_LIMITS, latin1Bytes, slot, VALUE_BYTES_MAX } from "../../base/index.ts";
 import {
+  CACHE_MISS,
   type CommandSpec,
   commandByName,
   commandByOpcode,
   keysOf,
   NIL_ARRAY,
-  CACHE_MISS,
   type Reply,
   shardCommandOf,
   TransactionEncoder,

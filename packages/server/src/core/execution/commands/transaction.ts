@@ -19,11 +19,11 @@ import { CostAccumulator } from "./transaction-costs.ts";
 import { decodeTransaction, type Transaction } from "./transaction-format.ts";
 import {
   ALL_KEYS,
+  CACHE_MISS,
   type CommandContext,
   type CommandSpec,
   NIL_ARRAY,
   NO_KEYS,
-  CACHE_MISS,
   type Reply,
 } from "./types.ts";
 import { arityFits } from "./validate.ts";

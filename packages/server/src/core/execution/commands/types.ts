@@ -1,6 +1,6 @@
 import type { Level, Paging, Slot } from "../../base/index.ts";
 import type { PageEdit, PageStore, UnlinkedPage } from "../../storage/btree/index.ts";
-import type { FoundKey, Row, RowHead, RowKind } from "../../storage/store/index.ts";
+import type { FoundKey, Row, RowKind, RowMetadata } from "../../storage/store/index.ts";
 import type { TransactionCosts } from "./cost-types.ts";
 import type { EventRecorder, EventRule, Presence } from "./events/types.ts";
 import type { FamilyName } from "./families.ts";
@@ -115,7 +115,7 @@ export interface CommandContext {
    */
   readonly mutablePayloads?: Set<Uint8Array>;
   /** Works like `get`, but returns only the metadata, which can be in memory when the value is not. */
-  head(slot: Slot, key: Uint8Array): RowHead | null | undefined;
+  metadata(slot: Slot, key: Uint8Array): RowMetadata | null | undefined;
   /**
    * Estimates how often the key was accessed recently. Returns undefined in a write, whose reply must be deterministic.
    */
@@ -190,7 +190,7 @@ export interface CommandContext {
    * Ends the command without effect, so that its node sends it to the coordinator. If this returns true, the handler
    * must return `CACHE_MISS`. It returns false below level 3, where there is no coordinator.
    */
-  referToCoordinator?(): boolean;
+  escalate?(): boolean;
   readonly slices?: TransactionSlices | undefined;
   /**
    * Undefined inside a transaction or a script, and on the coordinator. It is not replicated, so only reads may use it.

@@ -1,11 +1,11 @@
 import { LEVEL_3, type Slot } from "../../base/index.ts";
 import { nextExpiryOf, PageMissing } from "../../storage/btree/index.ts";
-import { type RowHead, RowKind } from "../../storage/store/index.ts";
+import { RowKind, type RowMetadata } from "../../storage/store/index.ts";
 import { Hash } from "./collections/hash-value.ts";
 import { integer } from "./replies.ts";
 import { slotFor } from "./slots.ts";
 import type { Transaction } from "./transaction-format.ts";
-import { type CommandContext, CACHE_MISS, type Reply } from "./types.ts";
+import { CACHE_MISS, type CommandContext, type Reply } from "./types.ts";
 
 /**
  * Returns the version that WATCH records for a key, or 0 if the key does not exist. One script can write a key in two
@@ -14,7 +14,7 @@ import { type CommandContext, CACHE_MISS, type Reply } from "./types.ts";
 export const versionOf = (
   context: Pick<CommandContext, "lastSwapOf" | "versionOffsetOf">,
   slot: Slot,
-  row: RowHead | null,
+  row: RowMetadata | null,
 ): number =>
   row === null ? 0 : Math.max(row.version, context.lastSwapOf(slot)) + (context.versionOffsetOf?.(slot) ?? 0);
 
@@ -49,7 +49,7 @@ export function watch(context: CommandContext, slot: Slot, keys: readonly Uint8A
   // The coordinator has no history, so it reports that it does not know.
   const reportsAbsence = context.history !== undefined || context.databases !== undefined;
   for (const key of keys) {
-    const row = context.head(slot, key);
+    const row = context.metadata(slot, key);
     if (row === undefined) isComplete = false;
     else items.push(integer(versionOf(context, slotFor(slot, key), row)));
     if (context.level < LEVEL_3) continue;
@@ -78,7 +78,7 @@ export function isUnchanged(
   let isKnown = true;
   for (const { key, version, database } of watched) {
     const at = database === undefined ? slot : context.slotIn(database, slot);
-    const row = context.head(at, key);
+    const row = context.metadata(at, key);
     if (row === undefined) isKnown = false;
     else if (versionOf(context, slotFor(at, key), row) !== version) return false;
   }

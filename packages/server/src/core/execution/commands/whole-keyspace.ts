@@ -17,12 +17,12 @@ import { word } from "./keywords.ts";
 import { array, bulk, bulkText, integer } from "./replies.ts";
 import { selectedDatabase } from "./slots.ts";
 import {
+  CACHE_MISS,
   type CommandContext,
   type CommandSpec,
   type DatabaseChanges,
   NIL,
   NO_KEYS,
-  CACHE_MISS,
   OK,
   type Reply,
 } from "./types.ts";

@@ -1,6 +1,6 @@
 import { databaseOf, type Slot } from "../../base/index.ts";
 import type { UnlinkedPage } from "../../storage/btree/index.ts";
-import { NO_ROW, newRow, type Row, type RowHead, type RowKind } from "../../storage/store/index.ts";
+import { NO_ROW, newRow, type Row, type RowKind, type RowMetadata } from "../../storage/store/index.ts";
 import {
   type CommandKeyspace,
   hasPayload,
@@ -82,7 +82,7 @@ export class BatchRows implements CommandKeyspace {
     return this.#owners.get(valueName(slot, valueId));
   }
 
-  #lookUp(slot: Slot, key: Uint8Array, needsValue: boolean): Row | RowHead | null | undefined {
+  #lookUp(slot: Slot, key: Uint8Array, needsValue: boolean): Row | RowMetadata | null | undefined {
     const { cache, shards, running, cacheBytesMax } = this.#deps;
     const entry = cache.bytes > cacheBytesMax ? cache.find(slot, key) : cache.entryOf(slot, key);
     if (entry === undefined) return this.#miss();
@@ -133,16 +133,16 @@ export class BatchRows implements CommandKeyspace {
     return !row || hasPayload(row) ? row : undefined;
   }
 
-  head(slot: Slot, key: Uint8Array): RowHead | null | undefined {
+  metadata(slot: Slot, key: Uint8Array): RowMetadata | null | undefined {
     return this.#lookUp(slot, key, false);
   }
 
   kindOf(slot: Slot, key: Uint8Array): RowKind | undefined {
-    return this.head(slot, key)?.kind;
+    return this.metadata(slot, key)?.kind;
   }
 
   expiryOf(slot: Slot, key: Uint8Array): number | undefined {
-    const row = this.head(slot, key);
+    const row = this.metadata(slot, key);
     return row === null ? NO_ROW : row?.expiresAtMs;
   }
 

@@ -1,11 +1,11 @@
 import { assert, batchWorkOf, type GroupId, inAnySlots, META_GROUP, mark } from "../../base/index.ts";
 import type { Env } from "../../env/index.ts";
 import {
+  CACHE_MISS,
   type ErrorReply,
   err,
   errorReply,
   isWrite,
-  CACHE_MISS,
   type Reply,
   recorderFor,
   replyBytes,

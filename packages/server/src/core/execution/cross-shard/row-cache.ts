@@ -1,6 +1,6 @@
 import { databaseOf, type GroupId, latin1Bytes, mapKeyOf, type Slot } from "../../base/index.ts";
 import { idOf } from "../../storage/btree/index.ts";
-import { type Row, type RowHead, RowKind } from "../../storage/store/index.ts";
+import { type Row, RowKind, type RowMetadata } from "../../storage/store/index.ts";
 import { hasPayload } from "../state-machine/index.ts";
 
 /** The size of the cache between batches. A running batch may exceed it. */
@@ -9,7 +9,7 @@ export const ROW_CACHE_BYTES: number = 32 * 1024 * 1024;
 const ENTRY_OVERHEAD_BYTES = 384;
 
 /** The id of the value whose pages a row names, or 0. */
-export const valueIdOf = (row: Row | RowHead | null): number =>
+export const valueIdOf = (row: Row | RowMetadata | null): number =>
   row === null || row.kind === RowKind.string || !hasPayload(row) ? 0 : idOf(row.payload);
 
 /**
@@ -22,7 +22,7 @@ export class CachedKey {
   readonly slot: Slot;
   readonly group: GroupId;
   /** The row as the shard stores it. Of a long string, only the length may be known. */
-  row: Row | RowHead | null = null;
+  row: Row | RowMetadata | null = null;
   /** Pages of the value as of `row.version`. Null means that the page does not exist. */
   pages: Map<number, Uint8Array | null> | undefined;
   /** The size of the row and its pages. */
@@ -93,7 +93,7 @@ export class RowCache {
   }
 
   /** Replaces the row. `pages` are those of the new row that are known. */
-  setRow(entry: CachedKey, row: Row | RowHead | null, pages?: Map<number, Uint8Array | null>): void {
+  setRow(entry: CachedKey, row: Row | RowMetadata | null, pages?: Map<number, Uint8Array | null>): void {
     let bytes = row !== null && hasPayload(row) ? row.payload.length : 0;
     for (const page of pages?.values() ?? []) bytes += page?.length ?? 0;
     this.bytes += bytes - entry.bytes;

@@ -3,7 +3,7 @@ import { encodeCommand } from "@sherd/client/protocol";
 import fc from "fast-check";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { latin1, latin1Bytes } from "../../base/index.ts";
-import { commandByName, CACHE_MISS } from "../commands/index.ts";
+import { CACHE_MISS, commandByName } from "../commands/index.ts";
 import { RedisOracle, redisVersion } from "../commands/testing/redis.ts";
 import { Rows } from "../commands/testing/rows.ts";
 import { ReplyWriter } from "../resp/index.ts";

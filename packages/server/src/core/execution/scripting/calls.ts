@@ -17,6 +17,7 @@ import {
   array,
   bulk,
   bulkText,
+  CACHE_MISS,
   type CommandContext,
   type CommandSpec,
   databaseNamed,
@@ -27,7 +28,6 @@ import {
   isWrite,
   NIL,
   NOT_AN_INTEGER,
-  CACHE_MISS,
   OK,
   ONE_SHARD,
   parseInt64,
@@ -204,7 +204,7 @@ export class Calls implements Commands {
     const { context, isRead, readOnly } = this.#run;
     if (readOnly && isWrite(spec)) return NO_WRITES;
     const needsCoordinator = isWrite(spec) ? context.databases === undefined : isRead || !this.#isOnlyShard;
-    if (needsCoordinator) this.#referToCoordinator(undefined);
+    if (needsCoordinator) this.#escalate(undefined);
     const database = selectedDatabase(context, this.#slot);
     const reply = runKeyspaceCommand(spec, context, this.#slot, args, isRead);
     // After SWAPDB, the selected database has other rows.
@@ -216,10 +216,10 @@ export class Calls implements Commands {
     const { shardOf, context } = this.#run;
     const lookup = spec.derivedKeysIn !== undefined && this.#isOnlyShard ? ONE_SHARD : shardOf;
     const at = validateCommand(spec, args, lookup, context.level);
-    if (typeof at !== "number") return isCrossSlotError(at) ? this.#referToCoordinator(at) : at;
+    if (typeof at !== "number") return isCrossSlotError(at) ? this.#escalate(at) : at;
     if (context.level < LEVEL_3 && spec.family === "stream" && spec.blocks?.(args, context.level) !== undefined)
       return blockOption(name);
-    if (shardOf(at) !== shardOf(this.#slot)) return this.#referToCoordinator(NOT_LOCAL);
+    if (shardOf(at) !== shardOf(this.#slot)) return this.#escalate(NOT_LOCAL);
     assert(spec.run !== undefined, "a command with an opcode runs on a shard");
     const reply = runCommand(spec, context, inDatabase(databaseOf(this.#slot), at), args);
     if (reply === CACHE_MISS) return this.#miss(args, this.#lastReplies.get(spec));
@@ -228,8 +228,8 @@ export class Calls implements Commands {
   }
 
   /** Abandons the run, because it needs other shards. Below level 3 the script gets `otherwise` as the call's reply. */
-  #referToCoordinator<Result>(otherwise: Result): Result {
-    if (this.#run.context.referToCoordinator?.() === true) throw ABANDONED;
+  #escalate<Result>(otherwise: Result): Result {
+    if (this.#run.context.escalate?.() === true) throw ABANDONED;
     return otherwise;
   }
 

@@ -1,10 +1,10 @@
 import { LEVEL_3, type Slot } from "../../base/index.ts";
 import {
+  type CACHE_MISS,
   type CommandContext,
   type CommandSpec,
   err,
   isWrite,
-  type CACHE_MISS,
   type Reply,
   wholeKeyspace,
   wholeKeyspaceCommandOf,

@@ -13,6 +13,7 @@ import type { WorkMeter } from "../admission/index.ts";
 import {
   array,
   bulk,
+  CACHE_MISS,
   type CommandContext,
   type EventSink,
   err,
@@ -22,7 +23,6 @@ import {
   type LibraryFunction,
   type LibraryStore,
   NO_WRITES_FLAG,
-  CACHE_MISS,
   Overlay,
   type Reply,
   type ScriptCall,
@@ -182,7 +182,7 @@ export class ShardScripts implements Scripts {
     const script = bySha ? this.#findBySha(call.script, context) : this.#compile(call.script, context.level);
     // Another shard may have the script.
     const isElsewhere = script === NO_SCRIPT && hasOtherShards(this.#lua().shardOf);
-    if (isElsewhere && context.referToCoordinator?.() === true) return CACHE_MISS;
+    if (isElsewhere && context.escalate?.() === true) return CACHE_MISS;
     if ("type" in script) return script;
     const { declared, noWrites } = script.shebang;
     if (call.readOnly && declared && !noWrites) return DECLARES_WRITES;

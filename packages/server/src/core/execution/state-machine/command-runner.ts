@@ -1,5 +1,5 @@
 import { assert, type Index, LEVEL_1 } from "../../base/index.ts";
-import { type CommandSpec, CACHE_MISS, type Reply, runCommand, VALUES_TOO_LARGE } from "../commands/index.ts";
+import { CACHE_MISS, type CommandSpec, type Reply, runCommand, VALUES_TOO_LARGE } from "../commands/index.ts";
 import { LSNS_PER_ENTRY } from "./applied.ts";
 import { NO_LIMITS } from "./command-limits.ts";
 import type { CommandState } from "./command-state.ts";

@@ -3,7 +3,7 @@ import { fileURLToPath } from "node:url";
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import { inDatabase, SherdError, slot, utf8Bytes } from "../../base/index.ts";
-import { PIPELINE_ID_MAX, type CommandOrigin, EntryDecoder, EntryEncoder, NO_PIPELINE } from "./entry.ts";
+import { type CommandOrigin, EntryDecoder, EntryEncoder, NO_PIPELINE, PIPELINE_ID_MAX } from "./entry.ts";
 
 const golden = fileURLToPath(new URL("golden/entry.hex", import.meta.url));
 const origin: CommandOrigin = { session: 8193, sequence: 7, ackedBelow: 5 };

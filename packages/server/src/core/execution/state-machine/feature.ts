@@ -2,7 +2,7 @@ import { type Slot, slot as toSlot } from "../../base/index.ts";
 import type { Env } from "../../env/index.ts";
 import type { Keyspace, Store } from "../../storage/store/index.ts";
 import type { AdmissionControl } from "../admission/index.ts";
-import type { CommandSpec, CACHE_MISS, Reply } from "../commands/index.ts";
+import type { CACHE_MISS, CommandSpec, Reply } from "../commands/index.ts";
 import type { AppliedState } from "./applied.ts";
 import type { CommandLimits } from "./command-limits.ts";
 import type { KeyCounts } from "./counts.ts";

@@ -43,7 +43,6 @@ export { COMMAND_LIMITS, type CommandLimits } from "./command-limits.ts";
 export { assembledBytesOf, CommandSplitter, decodeAssembledCommand, decodeCommandPart } from "./command-parts.ts";
 export { Databases } from "./databases.ts";
 export {
-  PIPELINE_ID_MAX,
   type CommandOrigin,
   type CommandView,
   decodeCommandArgs,
@@ -57,6 +56,7 @@ export {
   NO_PIPELINE,
   NO_SESSION,
   originAt,
+  PIPELINE_ID_MAX,
   slotField,
 } from "./entry.ts";
 export { InternalRequest, type JobServices, type LeaderJob } from "./feature.ts";

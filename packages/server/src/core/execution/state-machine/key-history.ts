@@ -30,7 +30,7 @@ interface LookupCounts {
  * LSNs of deletions in a hash table. The table is not replicated, and exists only once a read has asked for it.
  */
 export class ShardKeyHistory implements KeyHistory {
-  readonly #keyspace: Pick<Keyspace, "head">;
+  readonly #keyspace: Pick<Keyspace, "metadata">;
   readonly #applied: AppliedState;
   readonly #databases: Databases;
   readonly #counts: LookupCounts;
@@ -45,7 +45,7 @@ export class ShardKeyHistory implements KeyHistory {
   #olderAbsent: Map<number, number> = new Map();
 
   constructor(
-    keyspace: Pick<Keyspace, "head">,
+    keyspace: Pick<Keyspace, "metadata">,
     applied: AppliedState,
     databases: Databases,
     counts: LookupCounts,
@@ -67,7 +67,7 @@ export class ShardKeyHistory implements KeyHistory {
       this.#deletions = new Float64Array(BUCKETS);
       this.#anyDeletedAt = this.lsn - 1;
     }
-    const row = this.#keyspace.head(slot, key);
+    const row = this.#keyspace.metadata(slot, key);
     const changedAt = row?.version ?? Math.max(this.#anyDeletedAt, this.#deletions[bucketOf(slot, key)] as number);
     return Math.max(changedAt, this.#databases.lastSwapOf(databaseOf(slot)));
   }
@@ -103,7 +103,7 @@ export class ShardKeyHistory implements KeyHistory {
   /** Call this before a row is deleted. Removing an expired row changes nothing that a client can see. */
   deleting(slot: Slot, key: Uint8Array, hasExpired: boolean): void {
     if (this.#deletions === undefined) return;
-    const changedAt = (hasExpired ? this.#keyspace.head(slot, key)?.version : undefined) ?? this.lsn;
+    const changedAt = (hasExpired ? this.#keyspace.metadata(slot, key)?.version : undefined) ?? this.lsn;
     const bucket = bucketOf(slot, key);
     this.#deletions[bucket] = Math.max(this.#deletions[bucket] as number, changedAt);
   }

@@ -129,7 +129,8 @@ export function decodeKeyPageRequest(args: readonly Uint8Array[]): KeyPageReques
   const cursorId = input.u32() + input.u16() * TWO_32;
   const toSlot = input.u16() as Slot;
   const keysMax = input.u32();
-  if (cursorId >= CURSOR_IDS_END || toSlot >= SLOT_COUNT || keysMax < 1 || keysMax > KEY_PAGE_KEYS_MAX) return undefined;
+  if (cursorId >= CURSOR_IDS_END || toSlot >= SLOT_COUNT || keysMax < 1 || keysMax > KEY_PAGE_KEYS_MAX)
+    return undefined;
   return { cursorId, toSlot, keysMax, pattern };
 }
 

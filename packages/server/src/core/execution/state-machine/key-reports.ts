@@ -1,11 +1,11 @@
 import type { Slot } from "../../base/index.ts";
 import {
+  CACHE_MISS,
   type CommandContext,
   type CommandSpec,
   type EventSink,
   type KeyEvents,
   NO_KEYS,
-  CACHE_MISS,
   type Reply,
   recorderFor,
   runCommand,

@@ -30,7 +30,7 @@ export abstract class KeylessStateMachine implements StateMachine {
     missing: [],
     stopped: false,
     locked: false,
-    undecided: false,
+    awaitsLogTime: false,
     commit: () => undefined,
     changedSince: () => false,
   };

@@ -97,8 +97,8 @@ export class Prefetcher implements FirstArguments {
     for (const key of keys) {
       // The slot of an expiry operation already has the store's number of the database.
       const slot = isOperation ? given : slotFor(this.#databases.storedSlotOf(given), key);
-      const known = blind ? this.#keyspace.expiryOf(slot, key) : this.#keyspace.head(slot, key);
-      if (known === undefined) rows.push({ slot, key: this.#env.latin1(key), headOnly: true });
+      const known = blind ? this.#keyspace.expiryOf(slot, key) : this.#keyspace.metadata(slot, key);
+      if (known === undefined) rows.push({ slot, key: this.#env.latin1(key), metadataOnly: true });
     }
   }
 }

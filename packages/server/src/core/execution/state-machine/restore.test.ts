@@ -4,7 +4,7 @@ import { latin1Bytes } from "../../base/index.ts";
 import { scaled } from "../../base/testing/scale.ts";
 import { encodeValue, type ValueSource } from "../../rdb/index.ts";
 import { RdbOutput } from "../../rdb/output.ts";
-import { bytesFrom, listpack, mutated, rdbString, sealed } from "../../rdb/testing/payloads.ts";
+import { bytesFrom, listpack, mutated, rdbString, withTrailer } from "../../rdb/testing/payloads.ts";
 import { BULK_MEMBERS_MAX } from "../commands/serialization/restore.ts";
 import { Entries, Replica } from "./testing/replica.ts";
 
@@ -91,7 +91,7 @@ test("a group's name that is longer than any string of JavaScript is rejected, a
   name.count(packed.length);
   name.count(2 ** 29);
   const [entries, replica] = [new Entries().raise(), new Replica(LARGE_CACHE)];
-  entries.addWords("restore", "k", "0", sealed(bytesFrom(15, 0, 0, 0, 0, 1, name.view(), packed, 0, 0, 0, 0)));
+  entries.addWords("restore", "k", "0", withTrailer(bytesFrom(15, 0, 0, 0, 0, 1, name.view(), packed, 0, 0, 0, 0)));
   entries.add("incr k");
   replica.apply(entries);
   expect([...replica.replies.values()].slice(-2)).toEqual([
@@ -128,7 +128,7 @@ const USES = [
 test("no payload stops a replica, and a cold one that pauses agrees with a warm one that does not", () => {
   const entries = new Entries().raise();
   for (const body of fc.sample(mutated(BODIES), scaled(60))) {
-    entries.addWords("restore", "k", "0", sealed(body), "replace");
+    entries.addWords("restore", "k", "0", withTrailer(body), "replace");
     entries.add(...USES);
   }
   const [cold, warm] = [new Replica(0), new Replica(LARGE_CACHE, { clockCheckBytes: Number.POSITIVE_INFINITY })];

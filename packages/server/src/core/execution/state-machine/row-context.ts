@@ -17,18 +17,18 @@ import {
   NO_ROW,
   newRow,
   type Row,
-  type RowHead,
   RowKind,
+  type RowMetadata,
   type RowNeed,
 } from "../../storage/store/index.ts";
 import { ROW_WORK_BYTES, WorkMeter } from "../admission/index.ts";
 import {
+  CACHE_MISS,
   type CommandContext,
   type DatabaseChanges,
   err,
   type KeyEvents,
   NEEDS_COORDINATOR,
-  CACHE_MISS,
   type Presence,
   type Reply,
   type RowChange,
@@ -53,7 +53,7 @@ import { isStillReferenced, valuesIn } from "./value-references.ts";
 
 /**
  * A command fetches at most this many rows of unknown size with their values, which together could otherwise exceed its
- * limit. For further rows it first fetches only the metadata (`RowHead`), which includes the value's length.
+ * limit. For further rows it first fetches only the metadata (`RowMetadata`), which includes the value's length.
  */
 const COMMAND_WHOLE_ROWS: number = COMMAND_VALUES_BYTES_MAX / VALUE_BYTES_MAX;
 
@@ -76,7 +76,7 @@ export class RowContext extends CommandBudget implements CommandContext, PageBud
   version = 0;
   level: Level = LEVEL_1;
   /** The read saw a key that has expired by the leader's clock only. Its reply must wait for log time to catch up. */
-  undecided = false;
+  awaitsLogTime = false;
   /** The command's look-ups that found a key, and those that did not. */
   found = 0;
   missed = 0;
@@ -156,7 +156,7 @@ export class RowContext extends CommandBudget implements CommandContext, PageBud
   /** Resets the context for the first or a repeated run of a command, which gets the limits of the shard's `level`. */
   begin(limits: CommandLimits, level: Level = this.level): void {
     this.resetBudget(limits, level);
-    this.undecided = false;
+    this.awaitsLogTime = false;
     this.#failure = undefined;
     this.locks = undefined;
     this.hasSeenExpiry = false;
@@ -215,7 +215,7 @@ export class RowContext extends CommandBudget implements CommandContext, PageBud
     return undefined;
   }
 
-  referToCoordinator(): boolean {
+  escalate(): boolean {
     if (this.shardLevel >= LEVEL_3) this.#fail(NEEDS_COORDINATOR);
     return this.shardLevel >= LEVEL_3;
   }
@@ -229,33 +229,33 @@ export class RowContext extends CommandBudget implements CommandContext, PageBud
   /** The key is locked, or its slot has moved away. */
   #isUnavailable(slot: Slot, key: Uint8Array): boolean {
     const isElsewhere = this.pages.ownership?.excludes(slot) === true;
-    return (isElsewhere || this.locks?.blocksKey(slot, key) === true) && this.referToCoordinator();
+    return (isElsewhere || this.locks?.blocksKey(slot, key) === true) && this.escalate();
   }
 
   /** Handles a row whose value is not in memory: queues a fetch, unless the key is known to be absent or expired. */
   #withoutValue(slot: Slot, key: Uint8Array): null | undefined {
-    const head = this.#keyspace.head(slot, key);
-    if (head === null || (head !== undefined && !this.isUnexpired(head.expiresAtMs))) {
+    const metadata = this.#keyspace.metadata(slot, key);
+    if (metadata === null || (metadata !== undefined && !this.isUnexpired(metadata.expiresAtMs))) {
       this.missed += 1;
-      return head === null || this.#canFreePages(slot, key) ? null : undefined;
+      return metadata === null || this.#canFreePages(slot, key) ? null : undefined;
     }
-    if (head !== undefined) {
-      if (this.chargeValue(key, head.payload.length, databaseOf(slot)))
+    if (metadata !== undefined) {
+      if (this.chargeValue(key, metadata.payload.length, databaseOf(slot)))
         this.missing.push({ slot, key: this.latin1(key) });
     } else {
       // The row's length is unknown. Only the first few such rows are fetched whole (see COMMAND_WHOLE_ROWS).
       const need = { slot, key: this.latin1(key) };
-      this.missing.push(this.missing.length < COMMAND_WHOLE_ROWS ? need : { ...need, headOnly: true });
+      this.missing.push(this.missing.length < COMMAND_WHOLE_ROWS ? need : { ...need, metadataOnly: true });
     }
     return undefined;
   }
 
-  head(given: Slot, key: Uint8Array): RowHead | null | undefined {
+  metadata(given: Slot, key: Uint8Array): RowMetadata | null | undefined {
     const slot = slotFor(given, key);
     if (!this.chargeRow() || this.#isUnavailable(slot, key)) return undefined;
-    const row = this.#keyspace.head(slot, key);
+    const row = this.#keyspace.metadata(slot, key);
     if (row === undefined) {
-      this.#missHead(slot, key);
+      this.#missMetadata(slot, key);
       return undefined;
     }
     if (row !== null && row.expiresAtMs > 0 && !this.#canFreePages(slot, key)) return undefined;
@@ -267,12 +267,12 @@ export class RowContext extends CommandBudget implements CommandContext, PageBud
     return null;
   }
 
-  #missHead(slot: Slot, key: Uint8Array): void {
-    this.missing.push({ slot, key: this.latin1(key), headOnly: true });
+  #missMetadata(slot: Slot, key: Uint8Array): void {
+    this.missing.push({ slot, key: this.latin1(key), metadataOnly: true });
   }
 
   keysOf(slot: Slot): readonly FoundKey[] | undefined {
-    if (this.locks?.blocksKeyspace() === true && this.referToCoordinator()) return undefined;
+    if (this.locks?.blocksKeyspace() === true && this.escalate()) return undefined;
     const database = databaseOf(slot);
     const keys = this.#counts.keysIn(database) === 0 ? [] : this.keyLists.get(database);
     if (keys === undefined) this.keysNeeded = database;
@@ -283,7 +283,7 @@ export class RowContext extends CommandBudget implements CommandContext, PageBud
   }
 
   keyCount(slot: Slot): number | undefined {
-    if (this.locks?.blocksKeyspace() === true && this.referToCoordinator()) return undefined;
+    if (this.locks?.blocksKeyspace() === true && this.escalate()) return undefined;
     return this.#counts.keysIn(databaseOf(slot));
   }
 
@@ -296,7 +296,7 @@ export class RowContext extends CommandBudget implements CommandContext, PageBud
     if (!this.chargeRow() || this.#isUnavailable(slot, key)) return undefined;
     const expiresAtMs = this.#keyspace.expiryOf(slot, key);
     if (expiresAtMs === undefined) {
-      this.#missHead(slot, key);
+      this.#missMetadata(slot, key);
       return undefined;
     }
     if (expiresAtMs > 0 && !this.#canFreePages(slot, key)) return undefined;
@@ -309,12 +309,12 @@ export class RowContext extends CommandBudget implements CommandContext, PageBud
   isUnexpired(expiresAtMs: number): boolean {
     if (expiresAtMs === 0 || expiresAtMs > this.nowMs) return true;
     this.hasSeenExpiry = true;
-    if (expiresAtMs > this.#logTimeMs) this.undecided = true;
+    if (expiresAtMs > this.#logTimeMs) this.awaitsLogTime = true;
     return false;
   }
 
   lengthOf(given: Slot, key: Uint8Array): number | undefined {
-    const row = this.#keyspace.head(slotFor(given, key), key);
+    const row = this.#keyspace.metadata(slotFor(given, key), key);
     if (row === undefined) return undefined;
     return row !== null && this.isUnexpired(row.expiresAtMs) ? row.payload.length : 0;
   }
@@ -424,9 +424,9 @@ export class RowContext extends CommandBudget implements CommandContext, PageBud
 
   /** Deletes the key if it has expired, which no client can observe. Returns false if the row is not in memory. */
   deleteIfExpired(slot: Slot, key: Uint8Array): boolean {
-    const row = this.#keyspace.head(slot, key);
+    const row = this.#keyspace.metadata(slot, key);
     if (row === undefined) {
-      this.#missHead(slot, key);
+      this.#missMetadata(slot, key);
       return false;
     }
     if (row === null || !this.#hasExpired(row.expiresAtMs)) return true;
@@ -480,7 +480,7 @@ export class RowContext extends CommandBudget implements CommandContext, PageBud
     for (const { slot: given, key } of changes) {
       const slot = slotFor(given, key);
       const expiresAtMs = this.#keyspace.expiryOf(slot, key);
-      if (expiresAtMs === undefined) this.#missHead(slot, key);
+      if (expiresAtMs === undefined) this.#missMetadata(slot, key);
       if (expiresAtMs === undefined || (expiresAtMs > 0 && !this.#canFreePages(slot, key))) areCached = false;
     }
     if (!areCached) mark("state machine: rows of a transaction were evicted");
@@ -492,7 +492,7 @@ export class RowContext extends CommandBudget implements CommandContext, PageBud
   }
 }
 
-const withExpiry = <Bytes extends RowHead["payload"]>(
-  row: RowHead & { readonly payload: Bytes },
+const withExpiry = <Bytes extends RowMetadata["payload"]>(
+  row: RowMetadata & { readonly payload: Bytes },
   expiresAtMs: number,
 ) => newRow<Bytes>(row.kind, expiresAtMs, row.version, row.payload);

@@ -13,10 +13,10 @@ import type { Env } from "../../env/index.ts";
 import { type Entry, EntryKind } from "../../raft/index.ts";
 import { type Keyspace, NO_ROW, type Row } from "../../storage/store/index.ts";
 import {
+  CACHE_MISS,
   type CommandSpec,
   commandByName,
   commandByOpcode,
-  CACHE_MISS,
   type Reply,
   scriptCallsOf,
   TransactionEncoder,
@@ -59,7 +59,7 @@ class Replica {
       putSystem: (name: string, bytes: Uint8Array) => void system.set(name, bytes),
       deleteSystem: (name: string) => void system.delete(name),
       get,
-      head: get,
+      metadata: get,
       expiryOf: (_slot: number, key: Uint8Array) => rows.get(latin1(key))?.expiresAtMs ?? NO_ROW,
       put: (_slot: number, key: Uint8Array, row: Row) => void rows.set(latin1(key), row),
       delete: (_slot: number, key: Uint8Array) => void rows.delete(latin1(key)),

@@ -43,7 +43,7 @@ export class ShardKeyspace implements KeyspaceView {
   }
 
   lengthOf(slot: Slot, key: Uint8Array): number | undefined {
-    const row = this.#keyspace.head(slotFor(this.#databases.storedSlotOf(slot), key), key);
+    const row = this.#keyspace.metadata(slotFor(this.#databases.storedSlotOf(slot), key), key);
     return row === null ? 0 : row?.payload.length;
   }
 }

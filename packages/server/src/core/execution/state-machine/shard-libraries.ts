@@ -19,11 +19,11 @@ export class ShardLibraries implements LibraryStore {
   read(slot: Slot): Libraries | undefined {
     const { context, ownership, libraries } = this.#state();
     const mayBeOutdated = ownership.excludes(slot) || context.locks?.blocksLibraries() === true;
-    return mayBeOutdated && context.referToCoordinator() ? undefined : libraries.current.libraries;
+    return mayBeOutdated && context.escalate() ? undefined : libraries.current.libraries;
   }
 
   readToReplace(): undefined {
-    this.#state().context.referToCoordinator();
+    this.#state().context.escalate();
     return undefined;
   }
 

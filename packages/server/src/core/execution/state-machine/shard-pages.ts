@@ -52,7 +52,7 @@ const NO_SLOT = toSlot(0);
 export type CommandKeyspace = Pick<
   Keyspace,
   | "get"
-  | "head"
+  | "metadata"
   | "kindOf"
   | "expiryOf"
   | "put"

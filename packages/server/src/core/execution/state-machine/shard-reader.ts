@@ -1,9 +1,9 @@
 import { assert, type Index, LEVEL_NEWEST, type Slot } from "../../base/index.ts";
 import type { RowNeed } from "../../storage/store/index.ts";
 import {
+  CACHE_MISS,
   type CommandSpec,
   keysOf,
-  CACHE_MISS,
   type Reply,
   runCommand,
   slotFor,
@@ -36,8 +36,8 @@ export class ShardReader implements StateReader {
     return this.#state.context.missing;
   }
 
-  get undecided(): boolean {
-    return this.#state.context.undecided;
+  get awaitsLogTime(): boolean {
+    return this.#state.context.awaitsLogTime;
   }
 
   warmCpuCache(reads: readonly Read[], from: number): void {
@@ -138,7 +138,7 @@ export class ShardReader implements StateReader {
     }
     const stored = databases.storedSlotOf(slot);
     return keysOf(spec, args).some((key) => {
-      const row = keyspace.head(slotFor(stored, key), key);
+      const row = keyspace.metadata(slotFor(stored, key), key);
       // A missing key may have been deleted since then, and a key with a TTL may have expired.
       return !row || row.expiresAtMs !== 0 || isLater(row.version, since, applied.index);
     });

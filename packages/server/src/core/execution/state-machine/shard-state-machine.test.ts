@@ -38,7 +38,7 @@ class World {
       system: (name: string) => system.get(name),
       systemNames: () => [],
       get: (_slot: Slot, key: Uint8Array) => this.rows.get(latin1(key)) ?? null,
-      head: (_slot: Slot, key: Uint8Array) => this.rows.get(latin1(key)) ?? null,
+      metadata: (_slot: Slot, key: Uint8Array) => this.rows.get(latin1(key)) ?? null,
       kindOf: (_slot: Slot, key: Uint8Array) => this.rows.get(latin1(key))?.kind,
       expiryOf: (_slot: Slot, key: Uint8Array) => this.rows.get(latin1(key))?.expiresAtMs ?? NO_ROW,
       put: (_slot: Slot, key: Uint8Array, row: Row) => void this.rows.set(latin1(key), row),

@@ -1,10 +1,10 @@
 import { mark, type Slot } from "../../base/index.ts";
 import type { RowNeed } from "../../storage/store/index.ts";
 import {
+  type CACHE_MISS,
   type CollectionPages,
   type CommandContext,
   type CommandSpec,
-  type CACHE_MISS,
   type Reply,
   type RowChange,
   runCommand,
@@ -15,7 +15,7 @@ import type { ScriptProgress, ShardScripts } from "../scripting/index.ts";
 
 /** What a command has used of its limits, and which rows it has missed. */
 export interface Usage {
-  undecided: boolean;
+  awaitsLogTime: boolean;
   found: number;
   missed: number;
   missing: RowNeed[];
@@ -63,8 +63,8 @@ export abstract class SlicedTransaction implements TransactionSlices {
   /** Suspends the transaction. The context gets new lists, because other commands use it before the next slice. */
   end(scripts: ShardScripts): void {
     const context = this.context as SlicedContext;
-    const { undecided, found, missed, missing, keysNeeded, rowsLeft, valuesLeft, workLeft, large } = context;
-    this.#taken = { undecided, found, missed, missing, keysNeeded, rowsLeft, valuesLeft, workLeft, large };
+    const { awaitsLogTime, found, missed, missing, keysNeeded, rowsLeft, valuesLeft, workLeft, large } = context;
+    this.#taken = { awaitsLogTime, found, missed, missing, keysNeeded, rowsLeft, valuesLeft, workLeft, large };
     context.missing = [];
     context.large = new Set();
     this.#numbersTaken = context.pages.numbersTaken;

@@ -2,7 +2,7 @@ import type { Level, Paging, Slot } from "../../base/index.ts";
 import type { Entry } from "../../raft/index.ts";
 import type { FoundKey, RowNeed } from "../../storage/store/index.ts";
 import type { LargeReplyLimits } from "../admission/index.ts";
-import type { CommandSpec, CACHE_MISS, Reply } from "../commands/index.ts";
+import type { CACHE_MISS, CommandSpec, Reply } from "../commands/index.ts";
 import type { AppliedState } from "./applied.ts";
 import type { ChangeObserver, WriterId } from "./change-observer.ts";
 import type { ClientSessionLimits } from "./client-sessions.ts";
@@ -111,7 +111,7 @@ export interface StateReader {
    * The last read met a key that has expired by the leader's clock but not by log time. The caller must hold the reply
    * back until log time has passed the expiry. Otherwise a later leader with a slower clock could show the key again.
    */
-  readonly undecided: boolean;
+  readonly awaitsLogTime: boolean;
   /**
    * The caller is about to send the last read's reply. This counts its hits and misses, and performs its scripts' side
    * effects.

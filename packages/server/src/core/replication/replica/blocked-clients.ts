@@ -1,11 +1,11 @@
 import { hashSlotOf, latin1, latin1Bytes, mapKeyOf, type Slot } from "../../base/index.ts";
 import type { Env } from "../../env/index.ts";
 import {
+  CACHE_MISS,
   type CommandSpec,
   commandByName,
   entriesReady,
   integer,
-  CACHE_MISS,
   needsCoordinator,
   type Reply,
   servesAllWaiters,

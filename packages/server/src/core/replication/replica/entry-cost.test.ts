@@ -101,7 +101,7 @@ class Counting implements CommandContext {
   readonly pages: CommandContext["pages"];
 
   get: CommandContext["get"] = (at, key) => this.#under.get(at, key);
-  head: CommandContext["head"] = (at, key) => this.#under.head(at, key);
+  metadata: CommandContext["metadata"] = (at, key) => this.#under.metadata(at, key);
   accessCountOf: CommandContext["accessCountOf"] = (key) => this.#under.accessCountOf(key);
   exists: CommandContext["exists"] = (at, key) => this.#under.exists(at, key);
   delete: CommandContext["delete"] = (at, key) => this.#under.delete(at, key);

@@ -119,7 +119,7 @@ test("keys that expired by log time are omitted; if only by the clock, the read 
     0,
     encodeKeyPageRequest({ cursorId: 0, toSlot: slot(16383), keysMax: 9, pattern: undefined }),
   );
-  expect(early.undecided).toBe(true);
+  expect(early.awaitsLogTime).toBe(true);
   log.logTimeMs = 1_500;
   log.add("set stays w");
   replica.apply(log);

@@ -65,11 +65,11 @@ interface Taken {
   readonly examined: number;
   /** Where to continue. It is undefined when the range has been scanned. */
   readonly next: KeyCursor | undefined;
-  readonly undecided: boolean;
+  readonly awaitsLogTime: boolean;
 }
 
-/** `undecided` has the meaning of `StateReader.undecided`. */
-type Done = (reply: Reply, undecided: boolean) => void;
+/** `awaitsLogTime` has the meaning of `StateReader.awaitsLogTime`. */
+type Done = (reply: Reply, awaitsLogTime: boolean) => void;
 
 /** Answers the reads of `state-machine/key-reads.ts`. Each costs at most one page of keys. */
 export class KeyReads {
@@ -155,11 +155,11 @@ export class KeyReads {
     this.#node.store.keys(keyspace, range, (page) => {
       // A snapshot was installed before the page was read, or slots have moved, whose rows may be gone.
       if (page === undefined || slotsVersion !== this.#slotsVersion) return this.#page(database, slot, args, now, done);
-      const { keys, examined, next, undecided } = this.#take(database, page, after, request, now);
+      const { keys, examined, next, awaitsLogTime } = this.#take(database, page, after, request, now);
       const cursorId = next?.key === undefined ? 0 : this.#cursors.add(next, request.cursorId);
       done(
         encodeKeyPageReply({ keys, examined, next: next === undefined ? rest : { slot: next.slot, cursorId } }),
-        undecided,
+        awaitsLogTime,
       );
     });
   }
@@ -200,18 +200,18 @@ export class KeyReads {
     const glob = request.pattern === undefined ? undefined : new Glob(latin1(request.pattern));
     const taken: Uint8Array[] = [];
     let takenBytes = 0;
-    let undecided = false;
+    let awaitsLogTime = false;
     for (const [at, { key, expiresAtMs }] of keys.entries()) {
       const tired = takenBytes >= REPLY_KEYS_BYTES_MAX || (glob !== undefined && glob.steps >= MATCH_STEPS_MAX);
       const next = at >= request.keysMax || tired ? this.#endBefore(database, keys, at, tired) : undefined;
-      if (next !== undefined) return { keys: taken, examined: at, next, undecided };
+      if (next !== undefined) return { keys: taken, examined: at, next, awaitsLogTime };
       this.#node.meter.add(handlingWorkOf(key.length));
       if (glob?.matches(key) === false) continue;
       takenBytes += key.length;
       if (expiresAtMs === 0 || expiresAtMs > clockMs) taken.push(latin1Bytes(key));
-      else if (expiresAtMs > logTimeMs) undecided = true;
+      else if (expiresAtMs > logTimeMs) awaitsLogTime = true;
     }
-    return { keys: taken, examined: keys.length, next: complete ? undefined : end, undecided };
+    return { keys: taken, examined: keys.length, next: complete ? undefined : end, awaitsLogTime };
   }
 
   /**

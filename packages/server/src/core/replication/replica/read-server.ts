@@ -1,6 +1,6 @@
 import { CONNECTION_OUTPUT_BYTES_MAX, type GroupId, mark, REQUEST_MS_MAX, type Slot, slot } from "../../base/index.ts";
 import type { ScheduledWork } from "../../execution/admission/index.ts";
-import { errorReply, CACHE_MISS, REPLY_MEMORY_FULL, type Reply, replyBytes } from "../../execution/commands/index.ts";
+import { CACHE_MISS, errorReply, REPLY_MEMORY_FULL, type Reply, replyBytes } from "../../execution/commands/index.ts";
 import {
   type HeldBatch,
   isClientCommand,
@@ -109,9 +109,9 @@ export class ReadServer {
    */
   #fetching: Set<PendingRead> = new Set();
   /** The reads that wait for an entry that advances log time. If there are any, such an entry is in flight. */
-  #undecided: PendingRead[] = [];
+  #awaitingLogTime: PendingRead[] = [];
   /** The reads whose entry has been applied. They run again between entries. */
-  #decided: PendingRead[] = [];
+  #resumable: PendingRead[] = [];
   /** The reads that wait for a batch of the coordinator, oldest first. */
   #locked: PendingRead[] = [];
   /** The number of reads that wait for admission. */
@@ -130,7 +130,9 @@ export class ReadServer {
 
   /** The number of reads that wait for anything. */
   get open(): number {
-    return this.#fetching.size + this.#undecided.length + this.#decided.length + this.#locked.length + this.#waiting;
+    return (
+      this.#fetching.size + this.#awaitingLogTime.length + this.#resumable.length + this.#locked.length + this.#waiting
+    );
   }
 
   get isExportingSlots(): boolean {
@@ -199,7 +201,8 @@ export class ReadServer {
   #postpone(serving: PendingRead): void {
     const { request } = release(serving);
     const { needsMemorySinceMs } = serving;
-    if (needsMemorySinceMs !== undefined) this.#node.admission.replies.keepQueuePosition(request.client, needsMemorySinceMs);
+    if (needsMemorySinceMs !== undefined)
+      this.#node.admission.replies.keepQueuePosition(request.client, needsMemorySinceMs);
     request.postpone?.(POSTPONED_READ_BYTES);
   }
 
@@ -208,11 +211,11 @@ export class ReadServer {
     this.#keyReads.waits.applied();
     const { heldBatch } = this.#replica.stateMachine;
     const isUnlocked = this.#locked.length > 0 && this.#locked[0]?.batch !== heldBatch;
-    if (this.#decided.length === 0 && !isUnlocked) return;
-    const decided = this.#decided.concat(this.#takeLocked(({ batch }) => batch !== heldBatch));
-    this.#decided = [];
+    if (this.#resumable.length === 0 && !isUnlocked) return;
+    const resumable = this.#resumable.concat(this.#takeLocked(({ batch }) => batch !== heldBatch));
+    this.#resumable = [];
     const nowMs = this.#nowMs();
-    for (const serving of decided) this.#begin(serving, nowMs);
+    for (const serving of resumable) this.#begin(serving, nowMs);
   }
 
   /** A snapshot has replaced the state. Reads in flight continue on the new one. */
@@ -223,13 +226,13 @@ export class ReadServer {
   /** Takes back the reads that need a leader, because this replica no longer leads. */
   takeLinearizable(): Rerouted[] {
     this.#keyReads.waits.giveUp();
-    return this.#takeUndecided().concat(this.#takeWaiting(({ stale }) => !stale).map(release));
+    return this.#takeAwaitingLogTime().concat(this.#takeWaiting(({ stale }) => !stale).map(release));
   }
 
   takeAll(): Rerouted[] {
     const fetching = Array.from(this.#fetching, release);
     this.#fetching.clear();
-    return fetching.concat(this.#takeUndecided(), this.#takeWaiting(() => true).map(release));
+    return fetching.concat(this.#takeAwaitingLogTime(), this.#takeWaiting(() => true).map(release));
   }
 
   #takeWaiting(which: (serving: PendingRead) => boolean): PendingRead[] {
@@ -249,10 +252,10 @@ export class ReadServer {
     return taken;
   }
 
-  #takeUndecided(): Rerouted[] {
-    const taken = this.#undecided.concat(this.#decided, this.#locked.splice(0));
-    this.#undecided = [];
-    this.#decided = [];
+  #takeAwaitingLogTime(): Rerouted[] {
+    const taken = this.#awaitingLogTime.concat(this.#resumable, this.#locked.splice(0));
+    this.#awaitingLogTime = [];
+    this.#resumable = [];
     return taken.map((serving) => release(serving));
   }
 
@@ -281,7 +284,7 @@ export class ReadServer {
       !stale,
     );
     if (stateMachine.reads.locked) return false;
-    if (reply === CACHE_MISS ? stateMachine.reads.stopped : stateMachine.reads.undecided && !stale) return false;
+    if (reply === CACHE_MISS ? stateMachine.reads.stopped : stateMachine.reads.awaitsLogTime && !stale) return false;
     admission.foregroundLoad.reads += 1;
     if (reply === CACHE_MISS) this.#fetch(new PendingRead(this, read, stale, seed));
     else {
@@ -344,9 +347,9 @@ export class ReadServer {
       this.#waitForBatch(serving);
     } else if (reply === CACHE_MISS) {
       this.#fetch(serving);
-    } else if (stateMachine.reads.undecided && !serving.stale) {
+    } else if (stateMachine.reads.awaitsLogTime && !serving.stale) {
       serving.clockMs = clockMs;
-      this.#decide(serving);
+      this.#awaitLogTime(serving);
     } else {
       const { lsn } = stateMachine.applied;
       const { since = lsn } = serving;
@@ -438,10 +441,10 @@ export class ReadServer {
     // The time is fixed for the same reason as in `#try`.
     serving.clockMs = Math.min(serving.clockMs ?? nowMs, nowMs);
     this.#fetching.add(serving);
-    this.#keyReads.read(request, args, serving.clockMs, (reply, undecided) => {
+    this.#keyReads.read(request, args, serving.clockMs, (reply, awaitsLogTime) => {
       // The read has been rerouted meanwhile.
       if (!this.#fetching.delete(serving)) return;
-      if (undecided && !serving.stale) return this.#decide(serving);
+      if (awaitsLogTime && !serving.stale) return this.#awaitLogTime(serving);
       request.complete(reply);
     });
   }
@@ -455,18 +458,18 @@ export class ReadServer {
     this.#locked.push(serving);
   }
 
-  #decide(serving: PendingRead): void {
+  #awaitLogTime(serving: PendingRead): void {
     if (!this.#replica.leads) return this.#reroute([release(serving)]);
     mark("replica: read waits for log time");
     serving.since ??= this.#replica.stateMachine.applied.lsn;
-    this.#undecided.push(serving);
-    if (this.#undecided.length > 1) return;
-    const reroute = (): void => this.#reroute(this.#takeUndecided());
+    this.#awaitingLogTime.push(serving);
+    if (this.#awaitingLogTime.length > 1) return;
+    const reroute = (): void => this.#reroute(this.#takeAwaitingLogTime());
     const complete = (reply: Reply): void => {
       if (reply.type === "error") return reroute();
       // This runs in the middle of an entry. The reads continue when `resume` is called after it.
-      this.#decided = this.#decided.concat(this.#undecided);
-      this.#undecided = [];
+      this.#resumable = this.#resumable.concat(this.#awaitingLogTime);
+      this.#awaitingLogTime = [];
     };
     const request: Request = {
       spec: TIME,

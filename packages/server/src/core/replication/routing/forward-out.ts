@@ -307,7 +307,17 @@ export class ForwardOut {
     const origin: CommandOrigin = { session: stream.session, sequence: write.sequence, ackedBelow };
     const { opcode } = write.request.spec;
     const { slot, traced, pipelineId, writer } = write.request;
-    this.#deliver(target, { id, group: stream.group, opcode, slot, origin, args: write.args, traced, pipelineId, writer });
+    this.#deliver(target, {
+      id,
+      group: stream.group,
+      opcode,
+      slot,
+      origin,
+      args: write.args,
+      traced,
+      pipelineId,
+      writer,
+    });
   }
 
   #ackedBelow(stream: Stream): number {

@@ -300,13 +300,13 @@ export class Router {
     }
     // "Batch" means the coordinator's batch of cross-shard requests here, not a Raft entry. Every message from the
     // coordinator to a shard counts as a batch message.
-    const isBatchMessage = isFromCoordinator(request.spec.opcode);
-    if (this.#out.full && !isBatchMessage) return false;
+    const isCoordinatorMessage = isFromCoordinator(request.spec.opcode);
+    if (this.#out.full && !isCoordinatorMessage) return false;
     // How a client's session is encoded depends on the leader's version.
     if (request.origin !== undefined && this.#dependencies.upgrade.levelOf(node) === undefined) return false;
     // Some writes need no session of this node, because repeating them is harmless. These are writes to the meta group
     // (which replicates the cluster map), messages from the coordinator, and writes in a client's own session.
-    const isIdempotent = group === META_GROUP || isBatchMessage || request.origin !== undefined;
+    const isIdempotent = group === META_GROUP || isCoordinatorMessage || request.origin !== undefined;
     if (!isIdempotent && request.spec.flags.includes("write")) this.#out.write(group, request, args, arrivedMs);
     else this.#out.read(group, node, request, args, arrivedMs);
     return true;

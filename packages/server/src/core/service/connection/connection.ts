@@ -199,9 +199,9 @@ export class Connection extends Client implements ScheduledWork {
   }
 
   override onRetried(request: InFlightRequest): void {
-    // The later reads of a retried read must be repeated. If this read is itself marked for repetition (`overtaken`),
+    // The later reads of a retried read must be repeated. If this read is itself marked for repetition (`mustRepeat`),
     // there is nothing to do: the later reads were marked together with it, and no command has started since.
-    if (this.closed || request.write || request.overtaken) return;
+    if (this.closed || request.write || request.mustRepeat) return;
     this.replies.overtake(request);
     this.#schedule();
   }

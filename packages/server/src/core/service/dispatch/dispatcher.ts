@@ -14,7 +14,7 @@ import {
   slotOfKey,
   validateCommand,
 } from "../../execution/commands/index.ts";
-import { PIPELINE_ID_MAX, NO_PIPELINE } from "../../execution/state-machine/index.ts";
+import { NO_PIPELINE, PIPELINE_ID_MAX } from "../../execution/state-machine/index.ts";
 import type { NodeApi, Request } from "../../node/index.ts";
 import { coordinatorOf } from "../../replication/cluster/index.ts";
 import {

@@ -192,5 +192,8 @@ function positionOf(bytes: Uint8Array): KeyPosition | undefined {
   if (cursor >= CURSOR_END) return undefined;
   if (cursor === 0n) return START;
   const cursorId = cursor / BigInt(SLOT_COUNT);
-  return { slot: Number(cursor % BigInt(SLOT_COUNT)) as Slot, cursorId: cursorId < CURSOR_IDS_END ? Number(cursorId) : 0 };
+  return {
+    slot: Number(cursor % BigInt(SLOT_COUNT)) as Slot,
+    cursorId: cursorId < CURSOR_IDS_END ? Number(cursorId) : 0,
+  };
 }

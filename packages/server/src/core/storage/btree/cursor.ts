@@ -1,17 +1,17 @@
 import { EMPTY_BYTES, u16At } from "../../base/index.ts";
-import { tailAt, valueAt } from "./overflow.ts";
+import { suffixAt, valueAt } from "./overflow.ts";
 import {
   bodyAt,
   childAt,
   compareInline,
   type EntryShape,
   entriesOf,
-  HEAD_BYTES,
+  HEADER_BYTES,
   hasKeyAt,
-  inlineTailBytes,
+  heightOf,
+  inlineSuffixBytes,
   inlineValue,
-  LONG_TAIL_BYTES,
-  levelOf,
+  LONG_SUFFIX_BYTES,
   membersBefore,
   overflowBytesOf,
   overflowPageAt,
@@ -65,7 +65,7 @@ export abstract class Cursor<From extends Pages = Pages> {
   /** Set by `locate`. */
   page: Uint8Array = EMPTY_BYTES;
   keyFrom = 0;
-  tailFrom = 0;
+  suffixFrom = 0;
   valueFrom = 0;
   end = 0;
   /** The number of leaves that `next`, `previous` and `follow` have visited. It determines how far to read ahead. */
@@ -109,14 +109,14 @@ export abstract class Cursor<From extends Pages = Pages> {
     return this.path[depth] as Uint8Array;
   }
 
-  /** Compares an entry with a key and tail. Returns a negative number, 0 or a positive number. */
-  protected compare(page: Uint8Array, entry: number, key: Uint8Array, tail: Uint8Array): number {
+  /** Compares an entry with a key and suffix. Returns a negative number, 0 or a positive number. */
+  protected compare(page: Uint8Array, entry: number, key: Uint8Array, suffix: Uint8Array): number {
     const slot = slotAt(page, entry);
     for (let i = 0; i < this.shape.keyBytes; i += 1) {
       const difference = (page[slot + i] as number) - (key[i] as number);
       if (difference !== 0) return difference;
     }
-    return this.#compareTail(page, entry, tail);
+    return this.#compareSuffix(page, entry, suffix);
   }
 
   /** Compares the current element's key with `key`. */
@@ -135,7 +135,7 @@ export abstract class Cursor<From extends Pages = Pages> {
     try {
       return this.#compareWith(this.path[this.depth] as Uint8Array, this.at[this.depth] as number, other);
     } catch (error) {
-      throw this.#afterOverflowMiss(error, "tail");
+      throw this.#afterOverflowMiss(error, "suffix");
     }
   }
 
@@ -147,13 +147,13 @@ export abstract class Cursor<From extends Pages = Pages> {
       const difference = (page[slot + i] as number) - (otherPage[otherSlot + i] as number);
       if (difference !== 0) return difference;
     }
-    return this.#compareTail(page, entry, other.tail);
+    return this.#compareSuffix(page, entry, other.suffix);
   }
 
   /**
-   * Binary search: returns the first entry that is not less than the key and tail. Sets `found` if the entry is equal.
+   * Binary search: returns the first entry that is not less than the key and suffix. Sets `found` if the entry is equal.
    */
-  protected lower(page: Uint8Array, key: Uint8Array, tail: Uint8Array): number {
+  protected lower(page: Uint8Array, key: Uint8Array, suffix: Uint8Array): number {
     const { keyBytes } = this.shape;
     const slotBytes = slotBytesOf(page);
     let low = 0;
@@ -161,10 +161,10 @@ export abstract class Cursor<From extends Pages = Pages> {
     this.found = false;
     while (low < high) {
       const middle = (low + high) >>> 1;
-      const slot = HEAD_BYTES + middle * slotBytes;
+      const slot = HEADER_BYTES + middle * slotBytes;
       let order = 0;
       for (let i = 0; i < keyBytes && order === 0; i += 1) order = (page[slot + i] as number) - (key[i] as number);
-      if (order === 0) order = this.#compareTail(page, middle, tail);
+      if (order === 0) order = this.#compareSuffix(page, middle, suffix);
       if (order === 0) {
         this.found = true;
         return middle;
@@ -175,25 +175,25 @@ export abstract class Cursor<From extends Pages = Pages> {
     return low;
   }
 
-  #compareTail(page: Uint8Array, entry: number, tail: Uint8Array): number {
-    const order = compareInline(page, bodyAt(page, entry), tail);
+  #compareSuffix(page: Uint8Array, entry: number, suffix: Uint8Array): number {
+    const order = compareInline(page, bodyAt(page, entry), suffix);
     if (order !== undefined) return order;
-    const whole = tailAt(page, entry, this.pages);
-    const common = Math.min(whole.length, tail.length);
+    const whole = suffixAt(page, entry, this.pages);
+    const common = Math.min(whole.length, suffix.length);
     for (let i = 0; i < common; i += 1) {
-      const difference = (whole[i] as number) - (tail[i] as number);
+      const difference = (whole[i] as number) - (suffix[i] as number);
       if (difference !== 0) return difference;
     }
-    return whole.length - tail.length;
+    return whole.length - suffix.length;
   }
 
-  /** Moves to the first element that is not less than the key and tail. Returns true if the element is equal. */
-  seek(key: Uint8Array, tail: Uint8Array): boolean {
+  /** Moves to the first element that is not less than the key and suffix. Returns true if the element is equal. */
+  seek(key: Uint8Array, suffix: Uint8Array): boolean {
     let number = this.rootNumber;
     for (let depth = 0; ; depth += 1) {
       const page = this.searched(number);
-      let entry = this.lower(page, key, tail);
-      const isLeaf = levelOf(page) === 0;
+      let entry = this.lower(page, key, suffix);
+      const isLeaf = heightOf(page) === 0;
       if (!isLeaf && !this.found && entry > 0) entry -= 1;
       this.#enter(depth, number, page, entry);
       if (isLeaf) return this.#arrive(this.found);
@@ -223,7 +223,7 @@ export abstract class Cursor<From extends Pages = Pages> {
     if (leaf === undefined || entries === 0 || this.#compareWith(leaf, entries - 1, other) < 0) {
       this.#leaves += 1;
       this.#isAhead = true;
-      this.seek(other.key, other.tail);
+      this.seek(other.key, other.suffix);
       this.#isAhead = false;
       return this.found;
     }
@@ -235,24 +235,24 @@ export abstract class Cursor<From extends Pages = Pages> {
   }
 
   /**
-   * Moves to the element with this tail, whatever its key, in a tree of a single page. Returns false if there is none.
+   * Moves to the element with this suffix, whatever its key, in a tree of a single page. Returns false if there is none.
    */
-  seekTail(tail: Uint8Array): boolean {
+  seekSuffix(suffix: Uint8Array): boolean {
     const { root } = this;
     const entries = entriesOf(root);
     let entry = 0;
-    while (entry < entries && !this.#hasTail(root, entry, tail)) entry += 1;
+    while (entry < entries && !this.#hasSuffix(root, entry, suffix)) entry += 1;
     this.#enter(0, this.rootNumber, root, entry);
     return this.#arrive(entry < entries);
   }
 
   /** Compares from the last byte, because elements often share a prefix. */
-  #hasTail(page: Uint8Array, entry: number, tail: Uint8Array): boolean {
+  #hasSuffix(page: Uint8Array, entry: number, suffix: Uint8Array): boolean {
     const body = bodyAt(page, entry);
-    const length = inlineTailBytes(page, body);
-    if (length < 0) return this.#compareTail(page, entry, tail) === 0;
-    if (length !== tail.length) return false;
-    for (let i = length - 1; i >= 0; i -= 1) if (page[body + 2 + i] !== tail[i]) return false;
+    const length = inlineSuffixBytes(page, body);
+    if (length < 0) return this.#compareSuffix(page, entry, suffix) === 0;
+    if (length !== suffix.length) return false;
+    for (let i = length - 1; i >= 0; i -= 1) if (page[body + 2 + i] !== suffix[i]) return false;
     return true;
   }
 
@@ -263,7 +263,7 @@ export abstract class Cursor<From extends Pages = Pages> {
     let elementCount = this.count;
     for (let depth = 0; ; depth += 1) {
       const page = this.pageOf(number);
-      if (levelOf(page) === 0) {
+      if (heightOf(page) === 0) {
         this.#enter(depth, number, page, left);
         return this.#arrive(left < entriesOf(page));
       }
@@ -304,18 +304,18 @@ export abstract class Cursor<From extends Pages = Pages> {
   /**
    * For a command that is aborting: queues the first missing page that a `seek` would need. The cursor does not move.
    */
-  prefetchPath(key: Uint8Array, tail: Uint8Array): void {
-    // A comparison with a tail of this length never reads an overflow page.
-    const start = tail.subarray(0, LONG_TAIL_BYTES);
+  prefetchPath(key: Uint8Array, suffix: Uint8Array): void {
+    // A comparison with a suffix of this length never reads an overflow page.
+    const start = suffix.subarray(0, LONG_SUFFIX_BYTES);
     for (let page: Uint8Array | undefined = this.root; page !== undefined && entriesOf(page) > 0; ) {
       const entry = this.lower(page, key, start);
-      if (levelOf(page) > 0) {
+      if (heightOf(page) > 0) {
         const child: number = this.found || entry === 0 ? entry : entry - 1;
-        if (this.hasMissedSibling && levelOf(page) === 1) prefetchSiblings(this.pages, page, child);
+        if (this.hasMissedSibling && heightOf(page) === 1) prefetchSiblings(this.pages, page, child);
         page = this.pages.peek(childAt(page, child), 0);
         continue;
       }
-      if (entry < entriesOf(page) && hasKeyAt(page, entry, key)) prefetchOverflow(this.pages, page, entry, "tail");
+      if (entry < entriesOf(page) && hasKeyAt(page, entry, key)) prefetchOverflow(this.pages, page, entry, "suffix");
       return;
     }
   }
@@ -352,9 +352,9 @@ export abstract class Cursor<From extends Pages = Pages> {
     return sum;
   }
 
-  /** Moves to the last element that is not greater than the key and tail. Returns false if there is none. */
-  seekLast(key: Uint8Array, tail: Uint8Array): boolean {
-    return this.seek(key, tail) || this.previous();
+  /** Moves to the last element that is not greater than the key and suffix. Returns false if there is none. */
+  seekLast(key: Uint8Array, suffix: Uint8Array): boolean {
+    return this.seek(key, suffix) || this.previous();
   }
 
   /**
@@ -427,7 +427,7 @@ export abstract class Cursor<From extends Pages = Pages> {
   // --- the current element
 
   /**
-   * Sets `page`, `keyFrom`, `tailFrom`, `valueFrom` and `end` to the location of the current element, so that the
+   * Sets `page`, `keyFrom`, `suffixFrom`, `valueFrom` and `end` to the location of the current element, so that the
    * caller can copy it without allocating views. Returns false if the element has an overflow page; only `page` and
    * `keyFrom` are then set.
    */
@@ -438,14 +438,14 @@ export abstract class Cursor<From extends Pages = Pages> {
     // Inlines `slotAt` and `bodyAt`, which would read the page header repeatedly for each element of a reply.
     const { keyBytes } = this.shape;
     const slotBytes = keyBytes + 2;
-    const slot = HEAD_BYTES + entry * slotBytes;
-    const bodies = HEAD_BYTES + entriesOf(page) * slotBytes;
+    const slot = HEADER_BYTES + entry * slotBytes;
+    const bodies = HEADER_BYTES + entriesOf(page) * slotBytes;
     this.keyFrom = slot;
     const body = bodies + u16At(page, slot + keyBytes);
-    const tailBytes = inlineTailBytes(page, body);
-    if (tailBytes < 0) return false;
-    this.tailFrom = body + 2;
-    this.valueFrom = body + 2 + tailBytes;
+    const suffixBytes = inlineSuffixBytes(page, body);
+    if (suffixBytes < 0) return false;
+    this.suffixFrom = body + 2;
+    this.valueFrom = body + 2 + suffixBytes;
     this.end = slot + slotBytes === bodies ? page.length : bodies + u16At(page, slot + slotBytes + keyBytes);
     return true;
   }
@@ -457,11 +457,11 @@ export abstract class Cursor<From extends Pages = Pages> {
     return page.subarray(slot, slot + this.shape.keyBytes);
   }
 
-  get tail(): Uint8Array {
+  get suffix(): Uint8Array {
     try {
-      return tailAt(this.path[this.depth] as Uint8Array, this.at[this.depth] as number, this.pages);
+      return suffixAt(this.path[this.depth] as Uint8Array, this.at[this.depth] as number, this.pages);
     } catch (error) {
-      throw this.#afterOverflowMiss(error, "tail");
+      throw this.#afterOverflowMiss(error, "suffix");
     }
   }
 

@@ -2,8 +2,8 @@
 const SMALL_RUN = 24;
 /** One bucket for elements that have no more bytes, and one for each byte value. */
 const BUCKETS = 257;
-/** The initial estimate of an element's tail length. */
-const TAIL_BYTES = 24;
+/** The initial estimate of an element's suffix length. */
+const SUFFIX_BYTES = 24;
 
 /**
  * A batch of elements to insert into a tree or remove from it, so that each page is written once. The elements are
@@ -14,7 +14,7 @@ export class ElementBatch {
   /** The fixed length of every element's value. */
   readonly valueBytes: number;
   count = 0;
-  /** The key and tail of each element, concatenated. */
+  /** The key and suffix of each element, concatenated. */
   #bytes: Uint8Array;
   /** The offset of each element in `#bytes`, followed by the end offset of the last one. */
   #starts: Uint32Array;
@@ -23,35 +23,35 @@ export class ElementBatch {
   constructor(keyBytes: number, expected = 8, valueBytes = 0) {
     this.keyBytes = keyBytes;
     this.valueBytes = valueBytes;
-    this.#bytes = new Uint8Array((keyBytes + TAIL_BYTES) * (expected + 1));
+    this.#bytes = new Uint8Array((keyBytes + SUFFIX_BYTES) * (expected + 1));
     this.#starts = new Uint32Array(expected + 2);
     this.#values = new Uint8Array(valueBytes * (expected + 1));
   }
 
   /** Appends a copy of the element. */
-  add(key: Uint8Array, tail: Uint8Array, value?: Uint8Array): void {
+  add(key: Uint8Array, suffix: Uint8Array, value?: Uint8Array): void {
     const { count, keyBytes, valueBytes } = this;
     const start = this.#starts[count] as number;
-    const end = start + keyBytes + tail.length;
+    const end = start + keyBytes + suffix.length;
     if (end > this.#bytes.length) this.#bytes = grown(this.#bytes, new Uint8Array(2 * end));
     if (count + 2 > this.#starts.length) {
       this.#starts = grown(this.#starts, new Uint32Array(2 * count + 2));
       this.#values = grown(this.#values, new Uint8Array(2 * (count + 1) * valueBytes));
     }
     this.#bytes.set(key, start);
-    this.#bytes.set(tail, start + keyBytes);
+    this.#bytes.set(suffix, start + keyBytes);
     if (value !== undefined) this.#values.set(value, count * valueBytes);
     this.count += 1;
     this.#starts[count + 1] = end;
   }
 
-  /** Returns a view, as do `tailOf` and `valueOf`. */
+  /** Returns a view, as do `suffixOf` and `valueOf`. */
   keyOf(member: number): Uint8Array {
     const start = this.#starts[member] as number;
     return this.#bytes.subarray(start, start + this.keyBytes);
   }
 
-  tailOf(member: number): Uint8Array {
+  suffixOf(member: number): Uint8Array {
     return this.#bytes.subarray((this.#starts[member] as number) + this.keyBytes, this.#starts[member + 1]);
   }
 
@@ -59,7 +59,7 @@ export class ElementBatch {
     return this.#values.subarray(member * this.valueBytes, (member + 1) * this.valueBytes);
   }
 
-  tailBytesOf(member: number): number {
+  suffixBytesOf(member: number): number {
     return (this.#starts[member + 1] as number) - (this.#starts[member] as number) - this.keyBytes;
   }
 
@@ -68,7 +68,7 @@ export class ElementBatch {
     for (let i = 0; i < this.keyBytes; i += 1) to[at + i] = this.#bytes[start + i] as number;
   }
 
-  copyTail(member: number, to: Uint8Array, at: number): void {
+  copySuffix(member: number, to: Uint8Array, at: number): void {
     const start = (this.#starts[member] as number) + this.keyBytes;
     const end = this.#starts[member + 1] as number;
     for (let i = start; i < end; i += 1) to[at + i - start] = this.#bytes[i] as number;
@@ -79,7 +79,7 @@ export class ElementBatch {
     for (let i = 0; i < this.valueBytes; i += 1) to[at + i] = this.#values[start + i] as number;
   }
 
-  /** Returns the length of the common prefix of two elements, over key and tail. */
+  /** Returns the length of the common prefix of two elements, over key and suffix. */
   commonBytes(one: number, other: number): number {
     const bytes = this.#bytes;
     const [from, otherFrom] = [this.#starts[one] as number, this.#starts[other] as number];
@@ -96,7 +96,7 @@ export class ElementBatch {
     return order;
   }
 
-  /** Returns the element indexes in tree order, which is bytewise by key and tail. Uses MSD radix sort. */
+  /** Returns the element indexes in tree order, which is bytewise by key and suffix. Uses MSD radix sort. */
   sorted(): Uint32Array {
     const order = this.asGiven();
     const spare = new Uint32Array(this.count);
@@ -153,7 +153,7 @@ export class ElementBatch {
   /** Returns the length of the common prefix of a run, whose first `known` bytes are known to be equal. */
   #differAt(order: Uint32Array, from: number, to: number, known: number): number {
     const first = order[from] as number;
-    let common = this.keyBytes + this.tailBytesOf(first);
+    let common = this.keyBytes + this.suffixBytesOf(first);
     for (let i = from + 1; i < to && common > known; i += 1) {
       const member = order[i] as number;
       let at = known;

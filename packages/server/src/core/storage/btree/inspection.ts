@@ -3,27 +3,27 @@ import {
   bodyAt,
   childAt,
   entriesOf,
-  inlineTail,
-  levelOf,
+  heightOf,
+  inlineSuffix,
   overflowCountAt,
   overflowPageAt,
   slotAt,
   subtreeCountAt,
-  tailLengthAt,
+  suffixLengthAt,
 } from "./page.ts";
 
-/** An entry's key and the inline part of its tail. */
+/** An entry's key and the inline part of its suffix. */
 export interface EntrySortKey {
   readonly key: Uint8Array;
-  readonly tail: Uint8Array;
-  /** True if the tail continues in an overflow page. */
+  readonly suffix: Uint8Array;
+  /** True if the suffix continues in an overflow page. */
   readonly isTruncated: boolean;
 }
 
 /** The decoded structure of a page, for integrity checks. */
 export interface PageContent {
   /** The height above the leaves; 0 for a leaf. */
-  readonly level: number;
+  readonly height: number;
   readonly entries: number;
   /** For an inner page: its children and the element count that it records for each. */
   readonly children: readonly { readonly page: number; readonly elementCount: number }[];
@@ -34,36 +34,40 @@ export interface PageContent {
 }
 
 export function inspectPage(page: Uint8Array): PageContent {
-  const level = levelOf(page);
+  const height = heightOf(page);
   const entries = entriesOf(page);
   const keyBytes = page[1] as number;
   const numbers = Array.from({ length: entries }, (_, entry) => entry);
   return {
-    level,
+    height,
     entries,
     children:
-      level === 0 ? [] : numbers.map((at) => ({ page: childAt(page, at), elementCount: subtreeCountAt(page, at) })),
+      height === 0 ? [] : numbers.map((at) => ({ page: childAt(page, at), elementCount: subtreeCountAt(page, at) })),
     overflowPages: numbers.flatMap((at) =>
       Array.from({ length: overflowCountAt(page, at) }, (_, n) => overflowPageAt(page, at) + n),
     ),
     sortKeys: numbers.map((at) => {
       const body = bodyAt(page, at);
-      const tail = inlineTail(page, body);
+      const suffix = inlineSuffix(page, body);
       const slot = slotAt(page, at);
-      return { key: page.subarray(slot, slot + keyBytes), tail, isTruncated: tail.length < tailLengthAt(page, body) };
+      return {
+        key: page.subarray(slot, slot + keyBytes),
+        suffix,
+        isTruncated: suffix.length < suffixLengthAt(page, body),
+      };
     }),
   };
 }
 
 /**
- * True if `one` may follow `before` in a page. List entries have no key or tail. Long tails are compared by their
+ * True if `one` may follow `before` in a page. List entries have no key or suffix. Long suffixes are compared by their
  * inline prefix.
  */
 export function mayFollow(one: EntrySortKey, before: EntrySortKey): boolean {
   const byKey = compareBytes(one.key, before.key);
   if (byKey !== 0) return byKey > 0;
-  const byTail = compareBytes(one.tail, before.tail);
-  return byTail !== 0
-    ? byTail > 0
-    : one.isTruncated || before.isTruncated || (one.key.length === 0 && one.tail.length === 0);
+  const bySuffix = compareBytes(one.suffix, before.suffix);
+  return bySuffix !== 0
+    ? bySuffix > 0
+    : one.isTruncated || before.isTruncated || (one.key.length === 0 && one.suffix.length === 0);
 }

@@ -1,25 +1,14 @@
-import { type OverflowPages, tailAt, valueAt } from "./overflow.ts";
-import {
-  childAt,
-  entriesOf,
-  keyBytesOf,
-  levelOf,
-  overflowBytesAt,
-  overflowCountAt,
-  overflowPageAt,
-  slotAt,
-} from "./page.ts";
+import { type OverflowPages, suffixAt, valueAt } from "./overflow.ts";
+import { childAt, entriesOf, keyBytesOf, overflowBytesAt, overflowCountAt, overflowPageAt, slotAt } from "./page.ts";
 
 /* Access to single pages, for programs that walk a stored tree themselves because they load its pages in bulk. */
 
 export interface Element {
   readonly key: Uint8Array;
-  readonly tail: Uint8Array;
+  readonly suffix: Uint8Array;
   readonly value: Uint8Array;
 }
 
-/** 0 for a leaf. */
-export const heightOf = (page: Uint8Array): number => levelOf(page);
 export const entryCountOf = (page: Uint8Array): number => entriesOf(page);
 
 /** The page numbers of an inner page's children, in the tree's order. */
@@ -38,5 +27,5 @@ export function overflowOf(page: Uint8Array, entry: number): { pages: number[]; 
 export function elementAt(leaf: Uint8Array, entry: number, overflow: OverflowPages): Element {
   const slot = slotAt(leaf, entry);
   const key = leaf.subarray(slot, slot + keyBytesOf(leaf));
-  return { key, tail: tailAt(leaf, entry, overflow), value: valueAt(leaf, entry, overflow) };
+  return { key, suffix: suffixAt(leaf, entry, overflow), value: valueAt(leaf, entry, overflow) };
 }

@@ -1,20 +1,20 @@
 import { EMPTY_BYTES } from "../../base/index.ts";
 import {
   bodyAt,
-  inlineTail,
+  heightOf,
+  inlineSuffix,
   inlineValue,
   keyBytesOf,
-  levelOf,
   overflowBytesAt,
   overflowPageAt,
   slotAt,
   splitBytesAt,
-  tailLengthAt,
+  suffixLengthAt,
   valueLengthAt,
 } from "./page.ts";
 
 /*
- * Reads of an entry's tail and value, which may continue in overflow pages. Those hold the rest of the tail, followed
+ * Reads of an entry's suffix and value, which may continue in overflow pages. Those hold the rest of the suffix, followed
  * by the value.
  */
 
@@ -28,11 +28,11 @@ export interface OverflowPages {
   chargeCopy(bytes: number): void;
 }
 
-/** Returns the complete tail, reading overflow pages if necessary. */
-export function tailAt(page: Uint8Array, entry: number, pages: OverflowPages): Uint8Array {
+/** Returns the complete suffix, reading overflow pages if necessary. */
+export function suffixAt(page: Uint8Array, entry: number, pages: OverflowPages): Uint8Array {
   const body = bodyAt(page, entry);
-  const here = inlineTail(page, body);
-  const length = tailLengthAt(page, body);
+  const here = inlineSuffix(page, body);
+  const length = suffixLengthAt(page, body);
   return here.length === length ? here : joined(here, page, entry, pages, 0, length - here.length);
 }
 
@@ -87,18 +87,18 @@ export function separatorAt(
   page: Uint8Array,
   entry: number,
   pages: OverflowPages,
-): { key: Uint8Array; tail: Uint8Array } {
+): { key: Uint8Array; suffix: Uint8Array } {
   const keyBytes = keyBytesOf(page);
   const before = slotAt(page, entry - 1);
   const slot = slotAt(page, entry);
   const key = page.slice(slot, slot + keyBytes);
   let isSame = true;
   for (let i = 0; i < keyBytes && isSame; i += 1) isSame = page[before + i] === key[i];
-  if (levelOf(page) === 0 && !isSame) return { key, tail: EMPTY_BYTES };
-  const tail = tailAt(page, entry, pages);
-  if (levelOf(page) > 0 || tail.length === 0) return { key, tail };
-  const other = tailAt(page, entry - 1, pages);
+  if (heightOf(page) === 0 && !isSame) return { key, suffix: EMPTY_BYTES };
+  const suffix = suffixAt(page, entry, pages);
+  if (heightOf(page) > 0 || suffix.length === 0) return { key, suffix };
+  const other = suffixAt(page, entry - 1, pages);
   let length = 0;
-  while (length < other.length && other[length] === tail[length]) length += 1;
-  return { key, tail: tail.subarray(0, length + 1) };
+  while (length < other.length && other[length] === suffix[length]) length += 1;
+  return { key, suffix: suffix.subarray(0, length + 1) };
 }

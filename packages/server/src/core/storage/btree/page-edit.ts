@@ -11,7 +11,7 @@ type Kind = "insert" | "remove" | "move" | "value" | "inner" | "bytes";
 
 /**
  * A small change that can be applied to a page in place, without copying the page. Most commands change only one entry
- * of a leaf and the counts above it. The edit does not copy the entry's contents (key, tail and value) either: the
+ * of a leaf and the counts above it. The edit does not copy the entry's contents (key, suffix and value) either: the
  * caller must leave them unchanged until the edit is applied, or call `keep`.
  */
 export class PageEdit {
@@ -34,7 +34,7 @@ export class PageEdit {
   #to = 0;
   /** The entry's new contents. An edit that replaces the value sets only `value`. */
   key: Uint8Array = EMPTY_BYTES;
-  tail: Uint8Array = EMPTY_BYTES;
+  suffix: Uint8Array = EMPTY_BYTES;
   value: Uint8Array = EMPTY_BYTES;
   /** The entry to insert into an inner page. */
   child: NewEntry | undefined = undefined;
@@ -56,13 +56,13 @@ export class PageEdit {
     page: Uint8Array,
     entry: number,
     key: Uint8Array,
-    tail: Uint8Array,
+    suffix: Uint8Array,
     value: Uint8Array,
   ): PageEdit {
-    const written = key.length + 2 + tail.length + value.length;
+    const written = key.length + 2 + suffix.length + value.length;
     const edit = new PageEdit("insert", number, page, entry, written + 2, written);
     edit.key = key;
-    edit.tail = tail;
+    edit.suffix = suffix;
     edit.value = value;
     return edit;
   }
@@ -72,19 +72,19 @@ export class PageEdit {
     return new PageEdit("remove", number, page, entry, -entryBytesAt(page, entry), 0);
   }
 
-  /** Gives a leaf's entry a new key and moves it before entry `to`. The entry must have this tail and no value. */
+  /** Gives a leaf's entry a new key and moves it before entry `to`. The entry must have this suffix and no value. */
   static ofMove(
     number: number,
     page: Uint8Array,
     entry: number,
     to: number,
     key: Uint8Array,
-    tail: Uint8Array,
+    suffix: Uint8Array,
   ): PageEdit {
-    const edit = new PageEdit("move", number, page, entry, 0, key.length + 2 + tail.length);
+    const edit = new PageEdit("move", number, page, entry, 0, key.length + 2 + suffix.length);
     edit.#to = to > entry ? to - 1 : to;
     edit.key = key;
-    edit.tail = tail;
+    edit.suffix = suffix;
     return edit;
   }
 
@@ -118,10 +118,10 @@ export class PageEdit {
     return edit;
   }
 
-  /** Copies the key, tail and value, so that the caller may reuse its buffers before the edit is applied. */
+  /** Copies the key, suffix and value, so that the caller may reuse its buffers before the edit is applied. */
   keep(): void {
     if (this.key.length > 0) this.key = copyOf(this.key);
-    if (this.tail.length > 0) this.tail = copyOf(this.tail);
+    if (this.suffix.length > 0) this.suffix = copyOf(this.suffix);
     if (this.value.length > 0) this.value = copyOf(this.value);
   }
 
@@ -138,12 +138,20 @@ export class PageEdit {
       case "value":
         return replaceValueIn(buffer, start, before, at, this.value);
       case "insert":
-        return insertIn(buffer, start, before, at, this.key, this.tail, this.value);
+        return insertIn(buffer, start, before, at, this.key, this.suffix, this.value);
       case "remove":
         removeIn(buffer, start, before, at);
         return;
       case "move":
-        return insertIn(buffer, start, removeIn(buffer, start, before, at), this.#to, this.key, this.tail, EMPTY_BYTES);
+        return insertIn(
+          buffer,
+          start,
+          removeIn(buffer, start, before, at),
+          this.#to,
+          this.key,
+          this.suffix,
+          EMPTY_BYTES,
+        );
       case "inner":
         addCounts(buffer, counts as number[]);
         if (this.child !== undefined) insertChildIn(buffer, before, at, this.child);

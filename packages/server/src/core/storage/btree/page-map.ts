@@ -10,13 +10,13 @@ import { putU32 } from "./page.ts";
  * beyond the end of the bitmap are 0.
  */
 const MARKER = 0xff;
-const HEAD_BYTES = 6;
+const HEADER_BYTES = 6;
 
 export const isPageMap = (page: Uint8Array): boolean => page[0] === MARKER;
 export const listsMaps = (map: Uint8Array): boolean => map[1] === 1;
 
 export function emptyPageMap(height: 0 | 1, firstPage: number): Uint8Array {
-  const map = new Uint8Array(HEAD_BYTES);
+  const map = new Uint8Array(HEADER_BYTES);
   map[0] = MARKER;
   map[1] = height;
   putU32(map, 2, firstPage);
@@ -24,7 +24,7 @@ export function emptyPageMap(height: 0 | 1, firstPage: number): Uint8Array {
 }
 
 /** The offset of the byte that holds a bit. */
-export const offsetOfBit = (bit: number): number => HEAD_BYTES + (bit >>> 3);
+export const offsetOfBit = (bit: number): number => HEADER_BYTES + (bit >>> 3);
 
 export const hasBit = (map: Uint8Array, bit: number): boolean =>
   (((map[offsetOfBit(bit)] ?? 0) >>> (bit & 7)) & 1) === 1;
@@ -36,7 +36,7 @@ export const byteWithBit = (map: Uint8Array, bit: number): number => (map[offset
 export function mappedPages(map: Uint8Array): number[] {
   const first = u32At(map, 2);
   const pages: number[] = [];
-  for (let bit = 0, end = (map.length - HEAD_BYTES) * 8; bit < end; bit += 1)
+  for (let bit = 0, end = (map.length - HEADER_BYTES) * 8; bit < end; bit += 1)
     if (hasBit(map, bit)) pages.push(first + bit);
   return pages;
 }

@@ -1,5 +1,5 @@
 import { u16At } from "../../base/index.ts";
-import { CHILD_BYTES, HEAD_BYTES, type NewEntry, putU16, putU32, shiftStarts } from "./page.ts";
+import { CHILD_BYTES, HEADER_BYTES, type NewEntry, putU16, putU32, shiftStarts } from "./page.ts";
 
 /**
  * The functions in this file change one entry of a page in place. The page occupies `length` bytes from offset `start`
@@ -16,13 +16,13 @@ export function insertIn(
   length: number,
   at: number,
   key: Uint8Array,
-  tail: Uint8Array,
+  suffix: Uint8Array,
   value: Uint8Array,
 ): void {
-  const body = openGap(buffer, start, length, at, key, 2 + tail.length + value.length);
-  putU16(buffer, body, tail.length);
-  if (tail.length > 0) buffer.set(tail, body + 2);
-  if (value.length > 0) buffer.set(value, body + 2 + tail.length);
+  const body = openGap(buffer, start, length, at, key, 2 + suffix.length + value.length);
+  putU16(buffer, body, suffix.length);
+  if (suffix.length > 0) buffer.set(suffix, body + 2);
+  if (value.length > 0) buffer.set(value, body + 2 + suffix.length);
 }
 
 /** Inserts an entry into an inner page, which must be at offset 0 of the buffer. */
@@ -30,12 +30,12 @@ export function insertChildIn(
   buffer: Uint8Array,
   length: number,
   at: number,
-  { key, body, child, below }: NewEntry,
+  { key, body, child, subtreeCount }: NewEntry,
 ): void {
   buffer.set(body, openGap(buffer, 0, length, at, key, body.length));
-  const childAt = HEAD_BYTES + at * slotBytesIn(buffer, 0) + key.length + 2;
+  const childAt = HEADER_BYTES + at * slotBytesIn(buffer, 0) + key.length + 2;
   putU32(buffer, childAt, child);
-  putU32(buffer, childAt + 4, below);
+  putU32(buffer, childAt + 4, subtreeCount);
 }
 
 /** Opens gaps for a new entry's slot and body, and writes the slot's key. Returns the offset of the body. */
@@ -50,8 +50,8 @@ function openGap(
   const keyBytes = key.length;
   const slotBytes = slotBytesIn(buffer, start);
   const entries = u16At(buffer, start + 2);
-  const slot = start + HEAD_BYTES + at * slotBytes;
-  const bodies = start + HEAD_BYTES + entries * slotBytes;
+  const slot = start + HEADER_BYTES + at * slotBytes;
+  const bodies = start + HEADER_BYTES + entries * slotBytes;
   const end = start + length;
   const body = at === entries ? end : bodies + u16At(buffer, slot + keyBytes);
   if (body < end) buffer.copyWithin(body + slotBytes + bodyBytes, body, end);
@@ -68,8 +68,8 @@ export function removeIn(buffer: Uint8Array, start: number, length: number, at: 
   const keyBytes = buffer[start + 1] as number;
   const slotBytes = slotBytesIn(buffer, start);
   const entries = u16At(buffer, start + 2);
-  const slot = start + HEAD_BYTES + at * slotBytes;
-  const bodies = start + HEAD_BYTES + entries * slotBytes;
+  const slot = start + HEADER_BYTES + at * slotBytes;
+  const bodies = start + HEADER_BYTES + entries * slotBytes;
   const end = start + length;
   const body = bodies + u16At(buffer, slot + keyBytes);
   const following = at + 1 === entries ? end : bodies + u16At(buffer, slot + slotBytes + keyBytes);
@@ -85,8 +85,8 @@ export function replaceValueIn(buffer: Uint8Array, start: number, length: number
   const keyBytes = buffer[start + 1] as number;
   const slotBytes = keyBytes + 2;
   const entries = u16At(buffer, start + 2);
-  const bodies = start + HEAD_BYTES + entries * slotBytes;
-  const position = start + HEAD_BYTES + at * slotBytes + keyBytes;
+  const bodies = start + HEADER_BYTES + entries * slotBytes;
+  const position = start + HEADER_BYTES + at * slotBytes + keyBytes;
   const end = start + length;
   const body = bodies + u16At(buffer, position);
   const from = body + 2 + u16At(buffer, body);

@@ -2,9 +2,9 @@ import { mark, u16At, u32At } from "../../base/index.ts";
 import { allocatePage } from "./page-allocator.ts";
 
 /**
- * The layout of a B+tree page. Each entry has a fixed-size *key*, a variable-size *tail*, and a *value*. The tail is
- * the rest of the sort key: entries are ordered by key and then by tail. In a Redis hash, the key is a hash code of the
- * field's name and the tail is the name. In a sorted set, the key is the score and the tail is the member.
+ * The layout of a B+tree page. Each entry has a fixed-size *key*, a variable-size *suffix*, and a *value*. The suffix is
+ * the rest of the sort key: entries are ordered by key and then by suffix. In a Redis hash, the key is a hash code of the
+ * field's name and the suffix is the name. In a sorted set, the key is the score and the suffix is the member.
  *
  * The page is a slotted page: an array of fixed-size slots (unrelated to hash slots) points to variable-size bodies. An
  * entry that is too large for the page has the second form of body, and continues in overflow pages. Integers are
@@ -12,21 +12,22 @@ import { allocatePage } from "./page-allocator.ts";
  *
  *   page   u8 height (0: leaf) | u8 key length | u16 number of entries | slots | bodies
  *   slot   key | u16 offset of the body | in inner pages: u32 child, u32 number of elements in the subtree
- *   body   u16 tail length | tail | value
- *   or     u8 inline tail length | u8 the LONG flag, and log2 of the size of the overflow pages if there are several |
- *          u32 tail length | u32 value length | u32 first overflow page | inline part of the tail | first bytes of the value
+ *   body   u16 suffix length | suffix | value
+ *   or     u8 inline suffix length | u8 the LONG flag, and log2 of the size of the overflow pages if there are several |
+ *          u32 suffix length | u32 value length | u32 first overflow page |
+ *          inline part of the suffix | first bytes of the value
  *
  * Functions that add or remove entries return a new page, because a stored row or a reply may reference the old one.
  */
-export const HEAD_BYTES = 4;
+export const HEADER_BYTES = 4;
 /** The extra bytes in a slot of an inner page: the child's page number and element count. */
 export const CHILD_BYTES = 8;
 const LONG = 0x8000;
-/** Selects the inline tail length from the first u16 of a body with the LONG flag. */
+/** Selects the inline suffix length from the first u16 of a body with the LONG flag. */
 const INLINE = 0xff;
-const LONG_HEAD_BYTES = 14;
-/** The length of the inline prefix of a long tail. It is nearly always enough to decide a comparison. */
-export const LONG_TAIL_BYTES = 64;
+const LONG_HEADER_BYTES = 14;
+/** The length of the inline prefix of a long suffix. It is nearly always enough to decide a comparison. */
+export const LONG_SUFFIX_BYTES = 64;
 /** An entry that is larger than the maximum page size divided by this number gets an overflow page. */
 const OVERFLOW_DIVISOR = 4;
 
@@ -43,18 +44,18 @@ export function putU32(page: Uint8Array, at: number, value: number): void {
 // These run many times per command, so they avoid calling each other: V8 limits how much code it inlines into one
 // caller.
 
-export const levelOf = (page: Uint8Array): number => page[0] as number;
+export const heightOf = (page: Uint8Array): number => page[0] as number;
 export const entriesOf = (page: Uint8Array): number => (page[2] as number) | ((page[3] as number) << 8);
 export const keyBytesOf = (page: Uint8Array): number => page[1] as number;
 export const slotBytesOf = (page: Uint8Array): number => (page[1] as number) + (page[0] === 0 ? 2 : 2 + CHILD_BYTES);
-export const slotAt = (page: Uint8Array, entry: number): number => HEAD_BYTES + entry * slotBytesOf(page);
+export const slotAt = (page: Uint8Array, entry: number): number => HEADER_BYTES + entry * slotBytesOf(page);
 const bodiesAt = (page: Uint8Array): number => slotAt(page, entriesOf(page));
 
 export function bodyAt(page: Uint8Array, entry: number): number {
   const entries = entriesOf(page);
   if (entry === entries) return page.length;
   const slotBytes = slotBytesOf(page);
-  return HEAD_BYTES + entries * slotBytes + u16At(page, HEAD_BYTES + entry * slotBytes + (page[1] as number));
+  return HEADER_BYTES + entries * slotBytes + u16At(page, HEADER_BYTES + entry * slotBytes + (page[1] as number));
 }
 
 /** True if the entry's key equals the first bytes of `key`. */
@@ -69,7 +70,7 @@ export const entryBytesAt = (page: Uint8Array, entry: number): number =>
 
 /** The end offset of a slot in an inner page. */
 const slotEndAt = (page: Uint8Array, entry: number): number =>
-  HEAD_BYTES + (entry + 1) * ((page[1] as number) + 2 + CHILD_BYTES);
+  HEADER_BYTES + (entry + 1) * ((page[1] as number) + 2 + CHILD_BYTES);
 
 export const childAt = (page: Uint8Array, entry: number): number => u32At(page, slotEndAt(page, entry) - CHILD_BYTES);
 export const subtreeCountAt = (page: Uint8Array, entry: number): number => u32At(page, slotEndAt(page, entry) - 4);
@@ -83,9 +84,9 @@ export function addSubtreeCount(page: Uint8Array, entry: number, elementCount: n
   putU32(page, at, u32At(page, at) + elementCount);
 }
 
-export function membersOf(page: Uint8Array): number {
+export function elementCountOf(page: Uint8Array): number {
   const entries = entriesOf(page);
-  if (levelOf(page) === 0) return entries;
+  if (heightOf(page) === 0) return entries;
   let elementCount = 0;
   for (let i = 0; i < entries; i += 1) elementCount += subtreeCountAt(page, i);
   return elementCount;
@@ -94,28 +95,28 @@ export function membersOf(page: Uint8Array): number {
 /** Returns the number of elements in the subtrees before this entry of an inner page. */
 export function membersBefore(page: Uint8Array, entry: number): number {
   const slotBytes = slotBytesOf(page);
-  const first = HEAD_BYTES + keyBytesOf(page) + 6;
+  const first = HEADER_BYTES + keyBytesOf(page) + 6;
   let elementCount = 0;
   for (let at = first, end = first + entry * slotBytes; at < end; at += slotBytes) elementCount += u32At(page, at);
   return elementCount;
 }
 
-export function emptyPage(level: number, keyBytes: number): Uint8Array {
-  const page = new Uint8Array(HEAD_BYTES);
-  page[0] = level;
+export function emptyPage(height: number, keyBytes: number): Uint8Array {
+  const page = new Uint8Array(HEADER_BYTES);
+  page[0] = height;
   page[1] = keyBytes;
   return page;
 }
 
 /**
- * An entry to insert into a page. `child` (a page number) and `below` (the number of elements in that child's subtree)
+ * An entry to insert into a page. `child` (a page number) and `subtreeCount` (the number of elements in that child's subtree)
  * apply to inner pages only.
  */
 export interface NewEntry {
   readonly key: Uint8Array;
   readonly body: Uint8Array;
   readonly child: number;
-  readonly below: number;
+  readonly subtreeCount: number;
 }
 
 /** Returns a copy of the page in which `removed` entries from `at` are replaced by `entry`, if one is given. */
@@ -131,9 +132,9 @@ export function splice(page: Uint8Array, at: number, removed: number, entry: New
   out[0] = page[0] as number;
   out[1] = page[1] as number;
   putU16(out, 2, entries);
-  const slot = HEAD_BYTES + at * slotBytes;
-  const newBodies = HEAD_BYTES + entries * slotBytes;
-  out.set(page.subarray(HEAD_BYTES, slot), HEAD_BYTES);
+  const slot = HEADER_BYTES + at * slotBytes;
+  const newBodies = HEADER_BYTES + entries * slotBytes;
+  out.set(page.subarray(HEADER_BYTES, slot), HEADER_BYTES);
   out.set(page.subarray(slot + removed * slotBytes, bodies), slot + added * slotBytes);
   out.set(page.subarray(bodies, from), newBodies);
   out.set(page.subarray(to), newBodies + from - bodies + length);
@@ -141,9 +142,9 @@ export function splice(page: Uint8Array, at: number, removed: number, entry: New
     const keyBytes = keyBytesOf(page);
     out.set(entry.key, slot);
     putU16(out, slot + keyBytes, from - bodies);
-    if (levelOf(page) > 0) {
+    if (heightOf(page) > 0) {
       putU32(out, slot + keyBytes + 2, entry.child);
-      putU32(out, slot + keyBytes + 6, entry.below);
+      putU32(out, slot + keyBytes + 6, entry.subtreeCount);
     }
     out.set(entry.body, newBodies + from - bodies);
   }
@@ -163,18 +164,18 @@ export function shiftStarts(buffer: Uint8Array, from: number, to: number, slotBy
 
 /** Builds a page from slots and bodies that are already in page layout. */
 export function pageOfEntries(
-  level: number,
+  height: number,
   keyBytes: number,
   entries: number,
   slots: Uint8Array,
   bodies: Uint8Array,
 ): Uint8Array {
-  const out = allocatePage(HEAD_BYTES + slots.length + bodies.length);
-  out[0] = level;
+  const out = allocatePage(HEADER_BYTES + slots.length + bodies.length);
+  out[0] = height;
   out[1] = keyBytes;
   putU16(out, 2, entries);
-  out.set(slots, HEAD_BYTES);
-  out.set(bodies, HEAD_BYTES + slots.length);
+  out.set(slots, HEADER_BYTES);
+  out.set(bodies, HEADER_BYTES + slots.length);
   return out;
 }
 
@@ -189,8 +190,8 @@ export function without(page: Uint8Array, removed: readonly number[]): Uint8Arra
   out[1] = page[1] as number;
   putU16(out, 2, entries);
   const bodies = bodiesAt(page);
-  let slot = HEAD_BYTES;
-  let body = HEAD_BYTES + entries * slotBytes;
+  let slot = HEADER_BYTES;
+  let body = HEADER_BYTES + entries * slotBytes;
   const start = body;
   for (let at = 0, kept = 0; at <= removed.length; at += 1) {
     // Copy the entries up to the next removed one.
@@ -199,7 +200,7 @@ export function without(page: Uint8Array, removed: readonly number[]): Uint8Arra
     const to = bodyAt(page, end);
     out.set(page.subarray(slotAt(page, kept), slotAt(page, end)), slot);
     out.set(page.subarray(from, to), body);
-    const first = (slot - HEAD_BYTES) / slotBytes;
+    const first = (slot - HEADER_BYTES) / slotBytes;
     shiftBodies(out, first, first + end - kept, body - start - (from - bodies));
     slot += (end - kept) * slotBytes;
     body += to - from;
@@ -213,12 +214,12 @@ export function part(page: Uint8Array, first: number, end: number): Uint8Array {
   const from = bodyAt(page, first);
   const to = bodyAt(page, end);
   const slots = (end - first) * slotBytesOf(page);
-  const out = allocatePage(HEAD_BYTES + slots + to - from);
+  const out = allocatePage(HEADER_BYTES + slots + to - from);
   out[0] = page[0] as number;
   out[1] = page[1] as number;
   putU16(out, 2, end - first);
-  out.set(page.subarray(slotAt(page, first), slotAt(page, end)), HEAD_BYTES);
-  out.set(page.subarray(from, to), HEAD_BYTES + slots);
+  out.set(page.subarray(slotAt(page, first), slotAt(page, end)), HEADER_BYTES);
+  out.set(page.subarray(from, to), HEADER_BYTES + slots);
   shiftBodies(out, 0, end - first, bodiesAt(page) - from);
   return out;
 }
@@ -227,13 +228,13 @@ export function part(page: Uint8Array, first: number, end: number): Uint8Array {
 export function join(left: Uint8Array, right: Uint8Array): Uint8Array {
   const first = entriesOf(left);
   const entries = first + entriesOf(right);
-  const out = allocatePage(left.length + right.length - HEAD_BYTES);
+  const out = allocatePage(left.length + right.length - HEADER_BYTES);
   out[0] = left[0] as number;
   out[1] = left[1] as number;
   putU16(out, 2, entries);
   const middle = slotAt(left, first);
-  out.set(left.subarray(HEAD_BYTES, middle), HEAD_BYTES);
-  out.set(right.subarray(HEAD_BYTES, bodiesAt(right)), middle);
+  out.set(left.subarray(HEADER_BYTES, middle), HEADER_BYTES);
+  out.set(right.subarray(HEADER_BYTES, bodiesAt(right)), middle);
   const bodies = bodiesAt(out);
   out.set(left.subarray(middle), bodies);
   out.set(right.subarray(bodiesAt(right)), bodies + left.length - middle);
@@ -254,22 +255,22 @@ export interface EntryShape {
 /** True if an entry needs an overflow page when it is stored in a page of at most `limit` bytes. */
 export const needsOverflowPage = (
   { keyBytes }: EntryShape,
-  tailBytes: number,
+  suffixBytes: number,
   valueBytes: number,
   limit: number,
-): boolean => keyBytes + tailBytes + valueBytes > limit / OVERFLOW_DIVISOR;
+): boolean => keyBytes + suffixBytes + valueBytes > limit / OVERFLOW_DIVISOR;
 
 /** The length of an entry's body in a page of at most `limit` bytes. */
-export const bodyBytes = (shape: EntryShape, tailBytes: number, valueBytes: number, limit: number): number =>
-  needsOverflowPage(shape, tailBytes, valueBytes, limit)
-    ? LONG_HEAD_BYTES + Math.min(tailBytes, LONG_TAIL_BYTES) + Math.min(valueBytes, shape.firstBytes ?? 0)
-    : 2 + tailBytes + valueBytes;
+export const bodyBytes = (shape: EntryShape, suffixBytes: number, valueBytes: number, limit: number): number =>
+  needsOverflowPage(shape, suffixBytes, valueBytes, limit)
+    ? LONG_HEADER_BYTES + Math.min(suffixBytes, LONG_SUFFIX_BYTES) + Math.min(valueBytes, shape.firstBytes ?? 0)
+    : 2 + suffixBytes + valueBytes;
 
-export function shortBody(tail: Uint8Array, value: Uint8Array): Uint8Array {
-  const body = allocatePage(2 + tail.length + value.length);
-  putU16(body, 0, tail.length);
-  body.set(tail, 2);
-  body.set(value, 2 + tail.length);
+export function shortBody(suffix: Uint8Array, value: Uint8Array): Uint8Array {
+  const body = allocatePage(2 + suffix.length + value.length);
+  putU16(body, 0, suffix.length);
+  body.set(suffix, 2);
+  body.set(value, 2 + suffix.length);
   return body;
 }
 
@@ -282,38 +283,38 @@ export interface OverflowWriter {
 }
 
 /**
- * Encodes an entry's body for a page of at most `limit` bytes. If the entry is too long, `rests` stores its overflow
+ * Encodes an entry's body for a page of at most `limit` bytes. If the entry is too long, `writer` stores its overflow
  * pages. The first bytes of the value are then stored both in the body and in the overflow pages.
  */
 export function bodyOf(
   shape: EntryShape,
-  tail: Uint8Array,
+  suffix: Uint8Array,
   value: Uint8Array,
   limit: number,
-  rests: OverflowWriter,
+  writer: OverflowWriter,
 ): Uint8Array {
-  if (!needsOverflowPage(shape, tail.length, value.length, limit)) return shortBody(tail, value);
-  const here = Math.min(tail.length, LONG_TAIL_BYTES);
+  if (!needsOverflowPage(shape, suffix.length, value.length, limit)) return shortBody(suffix, value);
+  const here = Math.min(suffix.length, LONG_SUFFIX_BYTES);
   const first = value.subarray(0, shape.firstBytes ?? 0);
-  const body = new Uint8Array(LONG_HEAD_BYTES + here + first.length);
+  const body = new Uint8Array(LONG_HEADER_BYTES + here + first.length);
   putU16(body, 0, here | LONG);
-  putU32(body, 2, tail.length);
+  putU32(body, 2, suffix.length);
   putU32(body, 6, value.length);
-  body.set(tail.subarray(0, here), LONG_HEAD_BYTES);
-  body.set(first, LONG_HEAD_BYTES + here);
-  const bytes = tail.length - here + value.length;
-  const pageBytes = Math.min(bytes, rests.overflowPageBytes);
+  body.set(suffix.subarray(0, here), LONG_HEADER_BYTES);
+  body.set(first, LONG_HEADER_BYTES + here);
+  const bytes = suffix.length - here + value.length;
+  const pageBytes = Math.min(bytes, writer.overflowPageBytes);
   if (pageBytes < bytes) {
     mark("btree: element gets several overflow pages");
     putU16(body, 0, here | LONG | (Math.log2(pageBytes) << 8));
   }
   for (let from = 0; from < bytes; from += pageBytes) {
     const overflow = new Uint8Array(Math.min(pageBytes, bytes - from));
-    const ofTail = tail.subarray(here + from, here + from + overflow.length);
-    const valueFrom = Math.max(0, here + from - tail.length);
-    overflow.set(ofTail);
-    overflow.set(value.subarray(valueFrom, valueFrom + overflow.length - ofTail.length), ofTail.length);
-    const number = rests.addOverflowPage(overflow);
+    const ofSuffix = suffix.subarray(here + from, here + from + overflow.length);
+    const valueFrom = Math.max(0, here + from - suffix.length);
+    overflow.set(ofSuffix);
+    overflow.set(value.subarray(valueFrom, valueFrom + overflow.length - ofSuffix.length), ofSuffix.length);
+    const number = writer.addOverflowPage(overflow);
     if (from === 0) putU32(body, 10, number);
   }
   return body;
@@ -336,7 +337,7 @@ export function overflowBytesOf(page: Uint8Array): number {
 export function overflowBytesAt(page: Uint8Array, entry: number): number {
   if (overflowPageAt(page, entry) === 0) return 0;
   const body = bodyAt(page, entry);
-  return tailLengthAt(page, body) - inlineTail(page, body).length + valueLengthAt(page, entry);
+  return suffixLengthAt(page, body) - inlineSuffix(page, body).length + valueLengthAt(page, entry);
 }
 
 /**
@@ -354,25 +355,25 @@ export function overflowCountAt(page: Uint8Array, entry: number): number {
   return pageBytes === 0 ? 1 : Math.ceil(overflowBytesAt(page, entry) / pageBytes);
 }
 
-/** True if a part of the entry's tail is in its overflow page. */
-export const hasOverflowTail = (page: Uint8Array, entry: number): boolean =>
-  overflowPageAt(page, entry) !== 0 && tailLengthAt(page, bodyAt(page, entry)) > LONG_TAIL_BYTES;
+/** True if a part of the entry's suffix is in its overflow page. */
+export const hasOverflowSuffix = (page: Uint8Array, entry: number): boolean =>
+  overflowPageAt(page, entry) !== 0 && suffixLengthAt(page, bodyAt(page, entry)) > LONG_SUFFIX_BYTES;
 
-/** Returns the length of the tail, including any part in the overflow page. */
-export function tailLengthAt(page: Uint8Array, body: number): number {
+/** Returns the length of the suffix, including any part in the overflow page. */
+export function suffixLengthAt(page: Uint8Array, body: number): number {
   const length = u16At(page, body);
   return (length & LONG) === 0 ? length : u32At(page, body + 2);
 }
 
-/** Returns the inline part of the tail. */
-export function inlineTail(page: Uint8Array, body: number): Uint8Array {
+/** Returns the inline part of the suffix. */
+export function inlineSuffix(page: Uint8Array, body: number): Uint8Array {
   const length = u16At(page, body);
   if ((length & LONG) === 0) return page.subarray(body + 2, body + 2 + length);
-  return page.subarray(body + LONG_HEAD_BYTES, body + LONG_HEAD_BYTES + (length & INLINE));
+  return page.subarray(body + LONG_HEADER_BYTES, body + LONG_HEADER_BYTES + (length & INLINE));
 }
 
-/** Returns the length of the tail, or -1 if the entry has an overflow page. */
-export function inlineTailBytes(page: Uint8Array, body: number): number {
+/** Returns the length of the suffix, or -1 if the entry has an overflow page. */
+export function inlineSuffixBytes(page: Uint8Array, body: number): number {
   const length = u16At(page, body);
   return (length & LONG) === 0 ? length : -1;
 }
@@ -388,8 +389,8 @@ export function valueLengthAt(page: Uint8Array, entry: number): number {
 export function valueStart(page: Uint8Array, entry: number): Uint8Array {
   const body = bodyAt(page, entry);
   const length = u16At(page, body);
-  const tail = (length & LONG) === 0 ? 2 + length : LONG_HEAD_BYTES + (length & INLINE);
-  return page.subarray(body + tail, bodyAt(page, entry + 1));
+  const suffix = (length & LONG) === 0 ? 2 + length : LONG_HEADER_BYTES + (length & INLINE);
+  return page.subarray(body + suffix, bodyAt(page, entry + 1));
 }
 
 /** Returns the value of an entry that has no overflow page. */
@@ -399,19 +400,19 @@ export function inlineValue(page: Uint8Array, entry: number): Uint8Array {
 }
 
 /**
- * Compares the inline part of an entry's tail with `tail`, and returns a negative number, 0 or a positive number.
+ * Compares the inline part of an entry's suffix with `suffix`, and returns a negative number, 0 or a positive number.
  * Returns undefined if the result depends on the overflow page.
  */
-export function compareInline(page: Uint8Array, body: number, tail: Uint8Array): number | undefined {
+export function compareInline(page: Uint8Array, body: number, suffix: Uint8Array): number | undefined {
   const length = u16At(page, body);
   const needsOverflowPage = (length & LONG) !== 0;
   const here = needsOverflowPage ? length & INLINE : length;
-  const at = body + (needsOverflowPage ? LONG_HEAD_BYTES : 2);
-  const common = here < tail.length ? here : tail.length;
+  const at = body + (needsOverflowPage ? LONG_HEADER_BYTES : 2);
+  const common = here < suffix.length ? here : suffix.length;
   for (let i = 0; i < common; i += 1) {
-    const difference = (page[at + i] as number) - (tail[i] as number);
+    const difference = (page[at + i] as number) - (suffix[i] as number);
     if (difference !== 0) return difference;
   }
-  if (here >= tail.length) return needsOverflowPage ? u32At(page, body + 2) - tail.length : here - tail.length;
-  return needsOverflowPage && u32At(page, body + 2) > here ? undefined : here - tail.length;
+  if (here >= suffix.length) return needsOverflowPage ? u32At(page, body + 2) - suffix.length : here - suffix.length;
+  return needsOverflowPage && u32At(page, body + 2) > here ? undefined : here - suffix.length;
 }

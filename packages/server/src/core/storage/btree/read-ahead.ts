@@ -2,8 +2,8 @@ import { COMMAND_VALUES_BYTES_MAX } from "../../base/index.ts";
 import {
   childAt,
   entriesOf,
-  hasOverflowTail,
-  levelOf,
+  hasOverflowSuffix,
+  heightOf,
   overflowBytesAt,
   overflowPageAt,
   splitBytesAt,
@@ -12,7 +12,7 @@ import {
 import type { Pages, PagesAhead } from "./value-pages.ts";
 
 /** The part of its elements that a command reads. */
-export type ElementPart = "tail" | "value";
+export type ElementPart = "suffix" | "value";
 
 /** A cursor's position in a scan. */
 export interface Scan {
@@ -34,7 +34,7 @@ type Visit = (leaf: Uint8Array, entry: number) => void;
 
 /** Returns the size of the overflow page that a read of this part needs, or 0 if it needs none. */
 const neededBytes = (leaf: Uint8Array, entry: number, part: ElementPart): number =>
-  part === "value" || hasOverflowTail(leaf, entry) ? overflowBytesAt(leaf, entry) : 0;
+  part === "value" || hasOverflowSuffix(leaf, entry) ? overflowBytesAt(leaf, entry) : 0;
 
 /** Queues the overflow page of one element, if a read of this part needs it. */
 export function prefetchOverflow(pages: PagesAhead, leaf: Uint8Array, entry: number, part: ElementPart): void {
@@ -53,7 +53,7 @@ export function prefetchLeaves(pages: Pages, { path, at, depth }: Scan, step: 1 
   const descend = (page: Uint8Array, from: number): void => {
     for (let entry = from; left > 0 && entry >= 0 && entry < entriesOf(page); entry += step) {
       const number = childAt(page, entry);
-      if (!pages.has(number) || levelOf(page) === 1) left -= 1;
+      if (!pages.has(number) || heightOf(page) === 1) left -= 1;
       else {
         const child = pages.read(number);
         descend(child, step > 0 ? 0 : entriesOf(child) - 1);
@@ -88,7 +88,7 @@ export function eachAhead(scan: Scan, visit: Visit): void {
 export function prefetchRank(pages: PagesAhead, root: Uint8Array, index: number, part: ElementPart | undefined): void {
   let left = index;
   let page: Uint8Array | undefined = root;
-  while (page !== undefined && levelOf(page) > 0) {
+  while (page !== undefined && heightOf(page) > 0) {
     let entry = 0;
     for (; entry + 1 < entriesOf(page) && left >= subtreeCountAt(page, entry); entry += 1)
       left -= subtreeCountAt(page, entry);
@@ -107,7 +107,7 @@ function eachBeside({ pages, path, at, depth }: Scan, step: number, count: numbe
   let left = count;
   const descend = (page: Uint8Array, from: number): void => {
     for (let entry = from; left > 0 && entry >= 0 && entry < entriesOf(page); entry += step) {
-      if (levelOf(page) === 0) {
+      if (heightOf(page) === 0) {
         visit(page, entry);
         left -= 1;
         continue;

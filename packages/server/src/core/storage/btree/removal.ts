@@ -6,8 +6,8 @@ import {
   childAt,
   emptyPage,
   entriesOf,
+  heightOf,
   join,
-  levelOf,
   setSubtreeCount,
   slotAt,
   splice,
@@ -46,7 +46,7 @@ export abstract class TreeWithRemoval extends Cursor<ValuePages> {
 
   /** True if the tree consists of a single leaf. */
   get isLeaf(): boolean {
-    return levelOf(this.root) === 0;
+    return heightOf(this.root) === 0;
   }
 
   protected put(number: number, page: Uint8Array): void {
@@ -58,7 +58,7 @@ export abstract class TreeWithRemoval extends Cursor<ValuePages> {
   }
 
   protected limit(page: Uint8Array): number {
-    return levelOf(page) === 0 ? this.shape.leafBytes : INNER_BYTES;
+    return heightOf(page) === 0 ? this.shape.leafBytes : INNER_BYTES;
   }
 
   protected isOwn(number: number): boolean {
@@ -175,7 +175,7 @@ export abstract class TreeWithRemoval extends Cursor<ValuePages> {
 
   /** While the root has a single child, replaces the root with that child. */
   #shrinkRoot(): void {
-    while (levelOf(this.root) > 0 && entriesOf(this.root) === 1) {
+    while (heightOf(this.root) > 0 && entriesOf(this.root) === 1) {
       const number = childAt(this.root, 0);
       const child = this.pages.read(number);
       this.pages.deleteOverflowPages(this.root, 0, 1);
@@ -199,12 +199,12 @@ export abstract class TreeWithRemoval extends Cursor<ValuePages> {
 
   #removeBelow(number: number, elements: ElementBatch, order: Uint32Array): Left {
     const page = this.pageOf(number);
-    if (levelOf(page) > 0) return this.#removeFromChildren(number, page, elements, order);
+    if (heightOf(page) > 0) return this.#removeFromChildren(number, page, elements, order);
     const entries: number[] = [];
     for (let i = 0, entry = 0; i < order.length; i += 1, entry += 1) {
       const member = order[i] as number;
-      const [key, tail] = [elements.keyOf(member), elements.tailOf(member)];
-      while (this.compare(page, entry, key, tail) < 0) entry += 1;
+      const [key, suffix] = [elements.keyOf(member), elements.suffixOf(member)];
+      while (this.compare(page, entry, key, suffix) < 0) entry += 1;
       entries.push(entry);
     }
     for (const entry of entries) this.pages.deleteOverflowPages(page, entry, entry + 1);
@@ -254,7 +254,7 @@ export abstract class TreeWithRemoval extends Cursor<ValuePages> {
 
   /** Returns the entry of an inner page whose subtree contains the element. */
   #childWith(page: Uint8Array, elements: ElementBatch, member: number): number {
-    const entry = this.lower(page, elements.keyOf(member), elements.tailOf(member));
+    const entry = this.lower(page, elements.keyOf(member), elements.suffixOf(member));
     return this.found || entry === 0 ? entry : entry - 1;
   }
 
@@ -265,7 +265,7 @@ export abstract class TreeWithRemoval extends Cursor<ValuePages> {
     while (low < high) {
       const middle = (low + high) >>> 1;
       const member = order[middle] as number;
-      if (this.compare(page, entry, elements.keyOf(member), elements.tailOf(member)) > 0) low = middle + 1;
+      if (this.compare(page, entry, elements.keyOf(member), elements.suffixOf(member)) > 0) low = middle + 1;
       else high = middle;
     }
     return low;
@@ -273,9 +273,9 @@ export abstract class TreeWithRemoval extends Cursor<ValuePages> {
 
   clear(): void {
     const root = this.pageOf(this.rootNumber);
-    const level = levelOf(root);
+    const height = heightOf(root);
     this.pages.deleteOverflowPages(root, 0, entriesOf(root));
-    if (level > 0) for (let i = 0; i < entriesOf(root); i += 1) this.pages.unlink(childAt(root, i), level - 1);
+    if (height > 0) for (let i = 0; i < entriesOf(root); i += 1) this.pages.unlink(childAt(root, i), height - 1);
     this.put(this.rootNumber, emptyPage(0, this.shape.keyBytes));
     this.count = 0;
   }
@@ -285,7 +285,7 @@ export abstract class TreeWithRemoval extends Cursor<ValuePages> {
    */
   #cut(number: number, from: number, to: number): boolean {
     const page = this.pageOf(number);
-    if (levelOf(page) === 0) {
+    if (heightOf(page) === 0) {
       this.pages.deleteOverflowPages(page, from, to);
       const left = splice(page, from, to - from, undefined);
       this.put(number, left);
@@ -294,9 +294,13 @@ export abstract class TreeWithRemoval extends Cursor<ValuePages> {
     let entry = 0;
     let start = from;
     let end = to;
-    for (let below = subtreeCountAt(page, 0); start >= below; below = subtreeCountAt(page, entry)) {
-      start -= below;
-      end -= below;
+    for (
+      let subtreeCount = subtreeCountAt(page, 0);
+      start >= subtreeCount;
+      subtreeCount = subtreeCountAt(page, entry)
+    ) {
+      start -= subtreeCount;
+      end -= subtreeCount;
       entry += 1;
     }
     return this.#cutChildren(number, page, entry, start, end);
@@ -304,23 +308,23 @@ export abstract class TreeWithRemoval extends Cursor<ValuePages> {
 
   /** Removes a range that starts in the child of `entry`. The indexes are relative to that child's first element. */
   #cutChildren(number: number, page: Uint8Array, entry: number, from: number, to: number): boolean {
-    const below = subtreeCountAt(page, entry);
+    const subtreeCount = subtreeCountAt(page, entry);
     // True if part of the first child remains.
-    const staysPartly = from > 0 || to < below;
+    const staysPartly = from > 0 || to < subtreeCount;
     const first = staysPartly ? entry + 1 : entry;
     let isSmall = false;
     let less = 0;
     let left = to;
     if (staysPartly) {
-      const end = Math.min(to, below);
+      const end = Math.min(to, subtreeCount);
       isSmall = this.#cut(childAt(page, entry), from, end);
       less = end - from;
-      left -= below;
+      left -= subtreeCount;
     }
     let last = first;
     for (; last < entriesOf(page) && left > 0 && left >= subtreeCountAt(page, last); last += 1) {
       left -= subtreeCountAt(page, last);
-      this.pages.unlink(childAt(page, last), levelOf(page) - 1);
+      this.pages.unlink(childAt(page, last), heightOf(page) - 1);
     }
     const removedFromLast = last < entriesOf(page) && left > 0 ? left : 0;
     if (removedFromLast > 0 && this.#cut(childAt(page, last), 0, removedFromLast)) isSmall = true;
@@ -330,7 +334,7 @@ export abstract class TreeWithRemoval extends Cursor<ValuePages> {
     }
     this.pages.deleteOverflowPages(page, first, last);
     const changed = splice(page, first, last - first, undefined);
-    if (less > 0) setSubtreeCount(changed, entry, below - less);
+    if (less > 0) setSubtreeCount(changed, entry, subtreeCount - less);
     if (removedFromLast > 0) setSubtreeCount(changed, first, subtreeCountAt(changed, first) - removedFromLast);
     this.put(number, changed);
     if (isSmall) for (let i = first; i >= 0 && i >= first - 2; i -= 1) this.#merge(number, i);
@@ -355,13 +359,13 @@ export abstract class TreeWithRemoval extends Cursor<ValuePages> {
     let second = this.#sibling(right);
     if (!shouldMerge(first.length, second.length, this.limit(first))) return;
     let moved = 0;
-    if (levelOf(second) > 0) {
+    if (heightOf(second) > 0) {
       // The right page's first key becomes significant after the merge, so replace it with the parent's separator.
       const slot = slotAt(page, entry + 1);
       const key = page.slice(slot, slot + this.shape.keyBytes);
       const body = page.slice(bodyAt(page, entry + 1), bodyAt(page, entry + 2));
       this.pages.deleteOverflowPages(second, 0, 1);
-      second = splice(second, 0, 1, { key, body, child: childAt(second, 0), below: subtreeCountAt(second, 0) });
+      second = splice(second, 0, 1, { key, body, child: childAt(second, 0), subtreeCount: subtreeCountAt(second, 0) });
       moved = 1;
     }
     const elementCount = subtreeCountAt(page, entry) + subtreeCountAt(page, entry + 1);

@@ -1,5 +1,5 @@
 import type { Shape } from "./cursor.ts";
-import { bodyAt, entriesOf, inlineTailBytes, needsOverflowPage, overflowPageAt } from "./page.ts";
+import { bodyAt, entriesOf, inlineSuffixBytes, needsOverflowPage, overflowPageAt } from "./page.ts";
 import { PageEdit } from "./page-edit.ts";
 
 /** A page is underfull, and may be merged with a sibling, below its maximum size divided by this number. */
@@ -23,8 +23,8 @@ export function replacing(
   entry: number,
   value: Uint8Array,
 ): PageEdit | undefined {
-  const tailBytes = inlineTailBytes(page, bodyAt(page, entry));
-  if (tailBytes < 0 || needsOverflowPage(shape, tailBytes, value.length, shape.leafBytes)) return undefined;
+  const suffixBytes = inlineSuffixBytes(page, bodyAt(page, entry));
+  if (suffixBytes < 0 || needsOverflowPage(shape, suffixBytes, value.length, shape.leafBytes)) return undefined;
   const edit = PageEdit.ofValue(number, page, entry, value);
   return edit.after > shape.leafBytes && edit.after > edit.before ? undefined : edit;
 }
@@ -35,11 +35,11 @@ export function inserting(
   page: Uint8Array,
   entry: number,
   key: Uint8Array,
-  tail: Uint8Array,
+  suffix: Uint8Array,
   value: Uint8Array,
 ): PageEdit | undefined {
-  if (needsOverflowPage(shape, tail.length, value.length, shape.leafBytes)) return undefined;
-  const edit = PageEdit.ofInsertion(number, page, entry, key, tail, value);
+  if (needsOverflowPage(shape, suffix.length, value.length, shape.leafBytes)) return undefined;
+  const edit = PageEdit.ofInsertion(number, page, entry, key, suffix, value);
   return edit.after > shape.leafBytes ? undefined : edit;
 }
 

@@ -71,10 +71,10 @@ export class StoredTree extends Cursor {
   }
 
   /** Builds an edit that inserts before the current position. */
-  inserting(key: Uint8Array, tail: Uint8Array, value: Uint8Array): PageEdit | undefined {
+  inserting(key: Uint8Array, suffix: Uint8Array, value: Uint8Array): PageEdit | undefined {
     const { depth } = this;
     const page = this.path[depth] as Uint8Array;
-    return inserting(this.shape, this.numbers[depth] as number, page, this.at[depth] as number, key, tail, value);
+    return inserting(this.shape, this.numbers[depth] as number, page, this.at[depth] as number, key, suffix, value);
   }
 
   /** Builds an edit that removes the current element. Also returns undefined for the last element of a leaf. */
@@ -109,8 +109,8 @@ export class StoredTree extends Cursor {
    * Builds an edit that gives the current element a new key and moves it before entry `to` of its leaf. The element
    * must be removable in place and have no value.
    */
-  moving(to: number, key: Uint8Array, tail: Uint8Array): PageEdit {
-    return PageEdit.ofMove(this.leafNumber, this.path[this.depth] as Uint8Array, this.entry, to, key, tail);
+  moving(to: number, key: Uint8Array, suffix: Uint8Array): PageEdit {
+    return PageEdit.ofMove(this.leafNumber, this.path[this.depth] as Uint8Array, this.entry, to, key, suffix);
   }
 
   /**

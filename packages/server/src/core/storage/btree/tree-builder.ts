@@ -10,7 +10,7 @@ const U16_BYTES = 2;
 
 /** A page that is being filled. */
 class OpenPage {
-  readonly #level: number;
+  readonly #height: number;
   readonly #shape: EntryShape;
   readonly #keyBytes: number;
   readonly #slotBytes: number;
@@ -23,14 +23,14 @@ class OpenPage {
   elementCount = 0;
   /** The lower bound of the elements in the page's subtree. */
   boundKey: Uint8Array;
-  boundTail: Uint8Array = EMPTY_BYTES;
+  boundSuffix: Uint8Array = EMPTY_BYTES;
 
-  constructor(level: number, shape: EntryShape, limit: number) {
+  constructor(height: number, shape: EntryShape, limit: number) {
     const { keyBytes } = shape;
-    this.#level = level;
+    this.#height = height;
     this.#shape = shape;
     this.#keyBytes = keyBytes;
-    this.#slotBytes = keyBytes + U16_BYTES + (level === 0 ? 0 : 8);
+    this.#slotBytes = keyBytes + U16_BYTES + (height === 0 ? 0 : 8);
     this.#bytesMax = limit * FILL_FACTOR;
     this.#slots = new Uint8Array(limit);
     this.#bodies = new Uint8Array(limit);
@@ -43,18 +43,18 @@ class OpenPage {
   }
 
   addMember(list: ElementBatch, member: number, pages: ValuePages, limit: number): void {
-    const tailBytes = list.tailBytesOf(member);
+    const suffixBytes = list.suffixBytesOf(member);
     list.copyKey(member, this.#slots, this.#beginEntry());
     this.elementCount += 1;
-    if (needsOverflowPage(this.#shape, tailBytes, list.valueBytes, limit))
-      return this.#addBody(pages.bodyOf(this.#shape, list.tailOf(member), list.valueOf(member), limit));
+    if (needsOverflowPage(this.#shape, suffixBytes, list.valueBytes, limit))
+      return this.#addBody(pages.bodyOf(this.#shape, list.suffixOf(member), list.valueOf(member), limit));
     const bodies = this.#bodies;
     const at = this.#bodyBytes;
-    bodies[at] = tailBytes;
-    bodies[at + 1] = tailBytes >>> 8;
-    list.copyTail(member, bodies, at + U16_BYTES);
-    list.copyValue(member, bodies, at + U16_BYTES + tailBytes);
-    this.#bodyBytes += U16_BYTES + tailBytes + list.valueBytes;
+    bodies[at] = suffixBytes;
+    bodies[at + 1] = suffixBytes >>> 8;
+    list.copySuffix(member, bodies, at + U16_BYTES);
+    list.copyValue(member, bodies, at + U16_BYTES + suffixBytes);
+    this.#bodyBytes += U16_BYTES + suffixBytes + list.valueBytes;
   }
 
   addChild(key: Uint8Array, body: Uint8Array, child: number, elementCount: number): void {
@@ -86,12 +86,12 @@ class OpenPage {
   /** Encodes the entries added so far as a page. */
   page(): Uint8Array {
     const slots = this.#slots.subarray(0, this.entries * this.#slotBytes);
-    return pageOfEntries(this.#level, this.#keyBytes, this.entries, slots, this.#bodies.subarray(0, this.#bodyBytes));
+    return pageOfEntries(this.#height, this.#keyBytes, this.entries, slots, this.#bodies.subarray(0, this.#bodyBytes));
   }
 
-  begin(boundKey: Uint8Array, boundTail: Uint8Array): void {
+  begin(boundKey: Uint8Array, boundSuffix: Uint8Array): void {
     this.boundKey = boundKey;
-    this.boundTail = boundTail;
+    this.boundSuffix = boundSuffix;
     this.entries = 0;
     this.#bodyBytes = 0;
     this.elementCount = 0;
@@ -117,34 +117,34 @@ export class TreeBuilder {
     const [leaf] = this.#open as [OpenPage];
     for (let i = 0; i < order.length; i += 1) {
       const member = order[i] as number;
-      if (!leaf.fits(bodyBytes(this.#shape, list.tailBytesOf(member), list.valueBytes, leafBytes))) {
+      if (!leaf.fits(bodyBytes(this.#shape, list.suffixBytesOf(member), list.valueBytes, leafBytes))) {
         this.#close(leaf);
         // The separator is the shortest prefix that distinguishes the element from its predecessor.
         const length = list.commonBytes(member, order[i - 1] as number) + 1 - keyBytes;
-        leaf.begin(list.keyOf(member), length > 0 ? list.tailOf(member).subarray(0, length) : EMPTY_BYTES);
+        leaf.begin(list.keyOf(member), length > 0 ? list.suffixOf(member).subarray(0, length) : EMPTY_BYTES);
       }
       leaf.addMember(list, member, this.#pages, leafBytes);
     }
-    for (let level = 0; level < this.#open.length - 1; level += 1) this.#close(this.#open[level] as OpenPage);
+    for (let height = 0; height < this.#open.length - 1; height += 1) this.#close(this.#open[height] as OpenPage);
     return (this.#open.at(-1) as OpenPage).page();
   }
 
   /** Stores a finished page and adds it to its parent. */
   #close(open: OpenPage): void {
-    const { boundKey, boundTail, elementCount } = open;
+    const { boundKey, boundSuffix, elementCount } = open;
     const child = this.#pages.add(open.page());
-    const level = this.#open.indexOf(open) + 1;
-    let parent = this.#open[level];
+    const height = this.#open.indexOf(open) + 1;
+    let parent = this.#open[height];
     if (parent === undefined) {
-      parent = new OpenPage(level, this.#shape, INNER_BYTES);
+      parent = new OpenPage(height, this.#shape, INNER_BYTES);
       this.#open.push(parent);
     }
-    if (!parent.fits(bodyBytes(this.#shape, boundTail.length, 0, INNER_BYTES))) {
+    if (!parent.fits(bodyBytes(this.#shape, boundSuffix.length, 0, INNER_BYTES))) {
       this.#close(parent);
-      parent.begin(boundKey, boundTail);
+      parent.begin(boundKey, boundSuffix);
     }
     // The first entry of a page needs no separator, because the parent holds that bound.
-    const tail = parent.entries === 0 ? EMPTY_BYTES : boundTail;
-    parent.addChild(boundKey, this.#pages.bodyOf(this.#shape, tail, EMPTY_BYTES, INNER_BYTES), child, elementCount);
+    const suffix = parent.entries === 0 ? EMPTY_BYTES : boundSuffix;
+    parent.addChild(boundKey, this.#pages.bodyOf(this.#shape, suffix, EMPTY_BYTES, INNER_BYTES), child, elementCount);
   }
 }

@@ -143,21 +143,21 @@ test.each([1, 2, 3, 4, 5, 6, 7, 8])("a tree ordered by key matches a map (seed %
   const leafBytes = [256, 512, 1024][seed % 3] as number;
   const stored = new Stored([{ keyBytes: 1, leafBytes }]);
   const model = new Map<string, string>();
-  // With long tails and few distinct keys, tails decide the order, also in separators.
+  // With long suffixes and few distinct keys, suffixes decide the order, also in separators.
   const prefix = seed % 2 === 0 ? "p".repeat(300) : "";
   const memberFrom = (): string => String.fromCharCode(int(4)) + prefix + "m".repeat(int(3)) + int(400);
   for (let step = 0; step < 1_200; step += 1) {
     const member = memberFrom();
-    const [key, tail] = [latin1Bytes(member.slice(0, 1)), latin1Bytes(member.slice(1))];
+    const [key, suffix] = [latin1Bytes(member.slice(0, 1)), latin1Bytes(member.slice(1))];
     const value = valueFrom(int, 200);
     stored.change((tree) => {
-      expect(tree.seek(key, tail)).toBe(model.has(member));
+      expect(tree.seek(key, suffix)).toBe(model.has(member));
       if (step % 600 > 400 && int(3) > 0) {
         if (tree.found) tree.remove();
         model.delete(member);
       } else {
         if (tree.found) tree.replace(latin1Bytes(value));
-        else tree.insert(key, tail, latin1Bytes(value));
+        else tree.insert(key, suffix, latin1Bytes(value));
         model.set(member, value);
       }
     });
@@ -167,7 +167,7 @@ test.each([1, 2, 3, 4, 5, 6, 7, 8])("a tree ordered by key matches a map (seed %
       expect(listOf(tree)).toEqual(members.map((one) => model.get(one)));
       const found = members.map((one) => {
         tree.seek(latin1Bytes(one.slice(0, 1)), latin1Bytes(one.slice(1)));
-        return [tree.found, tree.rank(), latin1(tree.tail)];
+        return [tree.found, tree.rank(), latin1(tree.suffix)];
       });
       expect(found).toEqual(members.map((one, index) => [true, index, one.slice(1)]));
     });
@@ -179,7 +179,7 @@ test.each([1, 2, 3, 4, 5, 6, 7, 8])("a tree ordered by key matches a map (seed %
 /** The values in a batch all have the same length. */
 const VALUE_LENGTH = 5;
 
-/** Builds elements from text: a one-byte key, followed by the tail. */
+/** Builds elements from text: a one-byte key, followed by the suffix. */
 function listedFrom(members: readonly string[], values?: ReadonlyMap<string, string>): ElementBatch {
   const list = new ElementBatch(1, 8, VALUE_LENGTH);
   for (const member of members)
@@ -217,10 +217,10 @@ test.each([1, 2, 3, 4, 5, 6, 7, 8])("batch inserts and removals match a map (see
       // Insert other elements in between.
       for (let i = int(10); i > 0 && model.size > 20; i -= 1) {
         const member = `${String.fromCharCode(int(4))}${prefix}new${int(1_000)}`;
-        const [key, tail] = [latin1Bytes(member.slice(0, 1)), latin1Bytes(member.slice(1))];
-        expect(tree.seek(key, tail)).toBe(model.has(member));
+        const [key, suffix] = [latin1Bytes(member.slice(0, 1)), latin1Bytes(member.slice(1))];
+        expect(tree.seek(key, suffix)).toBe(model.has(member));
         if (tree.found) tree.replace(latin1Bytes("x"));
-        else tree.insert(key, tail, latin1Bytes("x"));
+        else tree.insert(key, suffix, latin1Bytes("x"));
         model.set(member, "x");
       }
     });
@@ -233,12 +233,12 @@ test.each([1, 2, 3, 4, 5, 6, 7, 8])("batch inserts and removals match a map (see
       stored.change((tree) => {
         const found: string[] = [];
         for (let hasElement = otherTree.seekAt(0); hasElement; hasElement = otherTree.next())
-          if (tree.follow(otherTree)) found.push(latin1(tree.key) + latin1(tree.tail));
+          if (tree.follow(otherTree)) found.push(latin1(tree.key) + latin1(tree.suffix));
         expect(found).toEqual(others.filter((one) => model.has(one)).sort());
         const all: string[] = [];
         forEachMerged([tree, otherTree], (having) => {
           const at = [tree, otherTree][having[0] as number] as Tree;
-          all.push(`${having.length}${latin1(at.key)}${latin1(at.tail)}`);
+          all.push(`${having.length}${latin1(at.key)}${latin1(at.suffix)}`);
         });
         const names = new Set([...model.keys(), ...others]);
         expect(all).toEqual([...names].sort().map((one) => (model.has(one) && others.includes(one) ? 2 : 1) + one));
@@ -268,8 +268,8 @@ test.each([1, 2, 3])("editing leaves in place gives the same bytes as copying th
     }));
     const apply = (tree: Tree): void => {
       for (const { member, value } of changes) {
-        const [key, tail] = [Uint8Array.of(member % 7), latin1Bytes(String(member))];
-        if (!tree.seek(key, tail)) tree.insert(key, tail, value ?? NO_KEY);
+        const [key, suffix] = [Uint8Array.of(member % 7), latin1Bytes(String(member))];
+        if (!tree.seek(key, suffix)) tree.insert(key, suffix, value ?? NO_KEY);
         else if (value === undefined) tree.remove();
         else tree.replace(value);
       }

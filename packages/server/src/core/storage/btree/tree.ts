@@ -4,10 +4,10 @@ import type { ElementBatch } from "./element-batch.ts";
 import { separatorAt } from "./overflow.ts";
 import {
   bodyAt,
+  elementCountOf,
   emptyPage,
   entriesOf,
-  levelOf,
-  membersOf,
+  heightOf,
   type NewEntry,
   part,
   setSubtreeCount,
@@ -22,8 +22,8 @@ import { TreeBuilder } from "./tree-builder.ts";
 
 /**
  * A counted B+tree: each inner entry stores the number of elements in its subtree. An element has a fixed-length key, a
- * variable-length suffix of the key (its tail) and a value. In a hash, these are the field's hash, the field and its
- * value. Elements are ordered bytewise by key and tail.
+ * variable-length suffix of the key and a value. In a hash, these are the field's hash, the field and its
+ * value. Elements are ordered bytewise by key and suffix.
  *
  * The key of an inner entry is a lower bound of its subtree. The first entry's key is ignored, because the parent holds
  * that bound; leading children can therefore be unlinked without updating a key.
@@ -37,26 +37,26 @@ export class Tree extends TreeWithRemoval {
     const { shape } = this;
     const edit = replacing(shape, this.numbers[depth] as number, page, entry, value);
     if (edit !== undefined) return this.editLeaf(edit);
-    const body = this.pages.bodyOf(shape, this.tail, value, shape.leafBytes);
+    const body = this.pages.bodyOf(shape, this.suffix, value, shape.leafBytes);
     this.pages.deleteOverflowPages(page, entry, entry + 1);
-    const changed = splice(page, entry, 1, { key: this.key, body, child: 0, below: 0 });
+    const changed = splice(page, entry, 1, { key: this.key, body, child: 0, subtreeCount: 0 });
     this.#commit(depth, page, changed, 0);
   }
 
   /** Inserts an element at the current position. */
-  insert(key: Uint8Array, tail: Uint8Array, value: Uint8Array): void {
+  insert(key: Uint8Array, suffix: Uint8Array, value: Uint8Array): void {
     const depth = this.depth;
     const page = this.path[depth] as Uint8Array;
     const entry = this.at[depth] as number;
     const { shape } = this;
     this.count += 1;
-    const edit = inserting(shape, this.numbers[depth] as number, page, entry, key, tail, value);
+    const edit = inserting(shape, this.numbers[depth] as number, page, entry, key, suffix, value);
     if (edit !== undefined) {
       this.editLeaf(edit);
       return this.#recountAbove(depth, 1);
     }
-    const body = this.pages.bodyOf(shape, tail, value, shape.leafBytes);
-    this.#commit(depth, page, splice(page, entry, 0, { key, body, child: 0, below: 0 }), 1);
+    const body = this.pages.bodyOf(shape, suffix, value, shape.leafBytes);
+    this.#commit(depth, page, splice(page, entry, 0, { key, body, child: 0, subtreeCount: 0 }), 1);
   }
 
   /** Bulk-loads the tree, which must be empty. `order` lists the element indexes in tree order. */
@@ -85,28 +85,28 @@ export class Tree extends TreeWithRemoval {
       const number = this.numbers[depth] as number;
       const at = this.at[depth] as number;
       const added = entryFor(separator, other, right);
-      const edit = this.isOwn(number) ? undefined : PageEdit.ofSplit(number, old, at, added, membersOf(left));
+      const edit = this.isOwn(number) ? undefined : PageEdit.ofSplit(number, old, at, added, elementCountOf(left));
       if (edit !== undefined && edit.after <= INNER_BYTES) {
         this.editEntries(edit);
         return this.#recountAbove(depth, delta);
       }
       page = splice(old, at + 1, 0, added);
-      setSubtreeCount(page, at, membersOf(left));
+      setSubtreeCount(page, at, elementCountOf(left));
     }
     this.put(this.numbers[depth] as number, page);
     this.#recountAbove(depth, delta);
   }
 
-  #recountAbove(below: number, delta: number): void {
+  #recountAbove(toDepth: number, delta: number): void {
     if (delta === 0) return;
-    for (let depth = below - 1; depth >= 0; depth -= 1) this.recount(depth, delta);
+    for (let depth = toDepth - 1; depth >= 0; depth -= 1) this.recount(depth, delta);
   }
 
   /** Splits the root: its two halves become the children of a new root. */
   #growRoot(left: Uint8Array, other: number, right: Uint8Array, separator: Separator): void {
     const id = this.pages.add(left);
     const first = { key: new Uint8Array(this.shape.keyBytes), body: shortBody(EMPTY_BYTES, EMPTY_BYTES) };
-    const empty = emptyPage(levelOf(left) + 1, this.shape.keyBytes);
+    const empty = emptyPage(heightOf(left) + 1, this.shape.keyBytes);
     const one = splice(empty, 0, 0, entryFor(first, id, left));
     this.put(this.rootNumber, splice(one, 1, 0, entryFor(separator, other, right)));
   }
@@ -118,7 +118,7 @@ export class Tree extends TreeWithRemoval {
   #middle(page: Uint8Array, depth: number): number {
     const entries = entriesOf(page);
     const at = this.at[depth] as number;
-    const added = levelOf(page) === 0 ? at : at + 1;
+    const added = heightOf(page) === 0 ? at : at + 1;
     let first = true;
     let last = true;
     for (let above = 0; above < depth; above += 1) {
@@ -136,8 +136,8 @@ export class Tree extends TreeWithRemoval {
   }
 
   #separator(page: Uint8Array, entry: number): Separator {
-    const { key, tail } = separatorAt(page, entry, this.pages);
-    return { key, body: this.pages.bodyOf(this.shape, tail, EMPTY_BYTES, INNER_BYTES) };
+    const { key, suffix } = separatorAt(page, entry, this.pages);
+    return { key, body: this.pages.bodyOf(this.shape, suffix, EMPTY_BYTES, INNER_BYTES) };
   }
 }
 
@@ -152,5 +152,5 @@ const entryFor = ({ key, body }: Separator, child: number, page: Uint8Array): Ne
   key,
   body,
   child,
-  below: membersOf(page),
+  subtreeCount: elementCountOf(page),
 });

@@ -1,4 +1,4 @@
-import { keyBytesOf, levelOf, membersOf } from "./page.ts";
+import { elementCountOf, heightOf, keyBytesOf } from "./page.ts";
 import { HAS_CLAIM_PAGE, HAS_PAGES, HAS_UNSHARED_ID, idOf } from "./tree-value.ts";
 
 /*
@@ -36,4 +36,4 @@ export function markIdUnshared(payload: Uint8Array, withClaimPage: boolean): voi
  * can.
  */
 export const isRootOf = (page: Uint8Array, keyBytes: number, count: number): boolean =>
-  levelOf(page) > 0 && keyBytesOf(page) === keyBytes && membersOf(page) === count;
+  heightOf(page) > 0 && keyBytesOf(page) === keyBytes && elementCountOf(page) === count;

@@ -1,6 +1,6 @@
 import { assert, NO_PAGING, type Paging, type Slot } from "../../base/index.ts";
 import type { OverflowPages } from "./overflow.ts";
-import { bodyOf, childAt, type EntryShape, entriesOf, levelOf, overflowCountAt, overflowPageAt } from "./page.ts";
+import { bodyOf, childAt, type EntryShape, entriesOf, heightOf, overflowCountAt, overflowPageAt } from "./page.ts";
 import type { PageEdit } from "./page-edit.ts";
 import { isPageMap, listsMaps, mappedPages } from "./page-map.ts";
 
@@ -133,7 +133,7 @@ export class ValuePages {
   /** Like `read`, for searches by key: the element counts of an inner page may be out of date. */
   readEntries(number: number): Uint8Array {
     const page = this.#read(number);
-    return levelOf(page) > 0 || this.edits.length === 0 ? page : this.#whole(number, page);
+    return heightOf(page) > 0 || this.edits.length === 0 ? page : this.#whole(number, page);
   }
 
   #whole(number: number, page: Uint8Array): Uint8Array {
@@ -190,8 +190,8 @@ export class ValuePages {
   }
 
   /** Encodes an entry's body for a page of at most `limit` bytes, and adds an overflow page if the entry needs one. */
-  bodyOf(shape: EntryShape, tail: Uint8Array, value: Uint8Array, limit: number): Uint8Array {
-    return bodyOf(shape, tail, value, limit, this);
+  bodyOf(shape: EntryShape, suffix: Uint8Array, value: Uint8Array, limit: number): Uint8Array {
+    return bodyOf(shape, suffix, value, limit, this);
   }
 
   put(number: number, page: Uint8Array): void {
@@ -215,10 +215,10 @@ export class ValuePages {
   }
 
   /** Unlinks the subtree with this root, for later garbage collection. */
-  unlink(number: number, level: number): void {
+  unlink(number: number, height: number): void {
     const { hasOverflowPages } = this;
     if (this.unlinked === NO_PAGES) this.unlinked = [];
-    (this.unlinked as UnlinkedPage[]).push({ page: number, hasMore: level > 0 || hasOverflowPages, hasOverflowPages });
+    (this.unlinked as UnlinkedPage[]).push({ page: number, hasMore: height > 0 || hasOverflowPages, hasOverflowPages });
   }
 
   /** Deletes the overflow pages of a range of entries that are being removed. */
@@ -234,12 +234,12 @@ export class ValuePages {
 export function pagesBelow(page: Uint8Array, hasOverflowPages: boolean): UnlinkedPage[] {
   if (isPageMap(page))
     return mappedPages(page).map((number) => ({ page: number, hasMore: listsMaps(page), hasOverflowPages: false }));
-  const level = levelOf(page);
+  const height = heightOf(page);
   const below: UnlinkedPage[] = [];
   for (let i = 0, entries = entriesOf(page); i < entries; i += 1) {
     for (let at = 0, count = overflowCountAt(page, i); at < count; at += 1)
       below.push({ page: overflowPageAt(page, i) + at, hasMore: false, hasOverflowPages: false });
-    if (level > 0) below.push({ page: childAt(page, i), hasMore: level > 1 || hasOverflowPages, hasOverflowPages });
+    if (height > 0) below.push({ page: childAt(page, i), hasMore: height > 1 || hasOverflowPages, hasOverflowPages });
   }
   return below;
 }

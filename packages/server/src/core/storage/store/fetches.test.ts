@@ -12,7 +12,7 @@ const SMALL = "y".repeat(HEAD_VALUE_BYTES_MAX);
 
 const need = (key: string, more: Partial<RowNeed> = {}): RowNeed => ({ slot: slotOf(key), key, ...more });
 const head = (keyspace: Keyspace, key: string): number | null | undefined => {
-  const found = keyspace.head(slotOf(key), latin1Bytes(key));
+  const found = keyspace.metadata(slotOf(key), latin1Bytes(key));
   return found === null || found === undefined ? found : found.payload.length;
 };
 
@@ -76,7 +76,7 @@ const many = <T>(count: number, value: T): Record<string, T> =>
 describe("heads", () => {
   test("a head-only fetch caches only the head, unless the row is small", () => {
     const cold = new Cold({ large: LARGE, small: SMALL });
-    const pins = cold.fetch(need("large", { headOnly: true }), need("small", { headOnly: true }), need("none"));
+    const pins = cold.fetch(need("large", { metadataOnly: true }), need("small", { metadataOnly: true }), need("none"));
     expect([head(cold.keyspace, "large"), head(cold.keyspace, "small")]).toEqual([LARGE.length, SMALL.length]);
     expect(head(cold.keyspace, "none")).toBeNull();
     expect(peek(cold.keyspace, "large")).toBeUndefined();
@@ -90,7 +90,7 @@ describe("heads", () => {
 
   test("a row that is changed while it is being fetched keeps the change", () => {
     const cold = new Cold({ k: LARGE });
-    const pins = cold.fetch(need("k", { headOnly: true }));
+    const pins = cold.fetch(need("k", { metadataOnly: true }));
     let arrived = false;
     cold.keyspace.fetch([need("k")], (whole) => {
       arrived = true;
@@ -108,7 +108,7 @@ describe("heads", () => {
 
   test("fetching the heads of many large rows takes little memory at any moment", () => {
     const cold = new Cold(many(40, new Uint8Array(MIB)));
-    const pins = cold.fetch(...Object.keys(many(40, "")).map((key) => need(key, { headOnly: true })));
+    const pins = cold.fetch(...Object.keys(many(40, "")).map((key) => need(key, { metadataOnly: true })));
     for (const key of Object.keys(many(40, ""))) expect(head(cold.keyspace, key)).toBe(MIB);
     expect(cold.stats.cacheBytesPeak).toBeLessThan(MIB);
     pins.release();
@@ -118,7 +118,7 @@ describe("heads", () => {
 
   test("a full cache evicts the value of an unused row before its head", () => {
     const cold = new Cold({ k: LARGE }, { cacheBytesMax: 2 * LARGE.length - 100 });
-    const heads = cold.fetch(need("k", { headOnly: true }));
+    const heads = cold.fetch(need("k", { metadataOnly: true }));
     const whole = cold.fetch(need("k"));
     whole.release();
     heads.release();
@@ -281,7 +281,7 @@ describe("when the rows in memory are far beyond the cache's limit", () => {
 test("the bytes of heads are accounted for exactly, whatever happens to their rows", () => {
   const cold = new Cold({ changed: LARGE, deleted: LARGE, kept: LARGE, filled: LARGE });
   const keys = ["changed", "deleted", "kept", "filled"];
-  const heads = cold.fetch(...keys.map((key) => need(key, { headOnly: true })));
+  const heads = cold.fetch(...keys.map((key) => need(key, { metadataOnly: true })));
   cold.keyspace.put(slotOf("changed"), latin1Bytes("changed"), row(`${LARGE}!`, 20));
   put(cold.keyspace, 20, { deleted: null });
   const whole = cold.fetch(need("filled"));

@@ -234,20 +234,20 @@ export class Fetches {
   #pinIfCached(
     fetch: Fetch,
     keyIndex: KeyIndex,
-    { slot, key, headOnly }: Pick<RowNeed, "slot" | "key" | "headOnly">,
+    { slot, key, metadataOnly }: Pick<RowNeed, "slot" | "key" | "metadataOnly">,
   ): boolean {
     const rows = this.#rows;
     rows.key.readText(key);
     const address = rows.find(keyIndex, slot);
     if (address === ABSENT) return true;
-    if (address < 0 || (headOnly !== true && rows.row(address) === undefined)) return false;
+    if (address < 0 || (metadataOnly !== true && rows.row(address) === undefined)) return false;
     fetch.blocks.push(rows.pin(address));
     this.pinnedBlocks += 1;
     return true;
   }
 
   #request(fetch: Fetch, database: MemoryDatabase, need: RowNeed, urgency: FetchUrgency): void {
-    const { slot, key, headOnly } = need;
+    const { slot, key, metadataOnly } = need;
     const keyIndex = keyIndexFor(database, need);
     let requests = this.#requests.get(keyIndex);
     if (requests === undefined) {
@@ -257,7 +257,7 @@ export class Fetches {
     const name = String.fromCharCode(slot) + mapKeyOf(key);
     let request = requests.get(name);
     // A request in flight for a head may discard the value, so a fetch that needs the value makes a new request.
-    if (request === undefined || (request.started && headOnly !== true && !request.withValue)) {
+    if (request === undefined || (request.started && metadataOnly !== true && !request.withValue)) {
       this.#requestCount += 1;
       request = new RowRequest(this.#requestCount, database, keyIndex, slot, key, name, urgency);
       requests.set(name, request);
@@ -267,7 +267,7 @@ export class Fetches {
       request.urgency = urgency;
       if (!request.started) this.#queues[urgency].push(request);
     }
-    if (headOnly !== true) request.withValue = true;
+    if (metadataOnly !== true) request.withValue = true;
     request.fetches.push(fetch);
     fetch.waiting += 1;
   }
@@ -370,7 +370,7 @@ export class Fetches {
     if (requests?.size === 0) this.#requests.delete(request.keyIndex);
     for (const fetch of request.fetches) {
       if (!request.keyIndex.dropped)
-        this.#pinIfCached(fetch, request.keyIndex, { slot: request.slot, key: request.key, headOnly: true });
+        this.#pinIfCached(fetch, request.keyIndex, { slot: request.slot, key: request.key, metadataOnly: true });
       fetch.waiting -= 1;
       if (fetch.waiting === 0) complete.push(fetch);
     }

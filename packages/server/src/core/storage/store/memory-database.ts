@@ -2,7 +2,7 @@ import { type GroupId, type KeyspaceId, latin1, type ReplicaId, type Slot } from
 import { newRow } from "./row.ts";
 import type { KeyIndex } from "./rows/key-index.ts";
 import { ABSENT, type Rows } from "./rows/rows.ts";
-import { type Database, type FieldExpiry, type Row, type RowHead, RowKind } from "./types.ts";
+import { type Database, type FieldExpiry, type Row, RowKind, type RowMetadata } from "./types.ts";
 
 /** What all databases of one keyspace share. */
 export interface DatabaseDependencies {
@@ -109,11 +109,11 @@ export class MemoryDatabase implements Database {
     return this.#rows.row(address);
   }
 
-  head(slot: Slot, key: Uint8Array): RowHead | null | undefined {
+  metadata(slot: Slot, key: Uint8Array): RowMetadata | null | undefined {
     const address = this.#find(slot, key);
     if (address <= 0) return address === ABSENT ? null : undefined;
     this.#rows.hits += 1;
-    return this.#rows.head(address);
+    return this.#rows.metadata(address);
   }
 
   /** Looks the key up and counts the access. */

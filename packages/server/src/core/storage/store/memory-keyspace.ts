@@ -27,8 +27,8 @@ import {
   NO_ROW,
   type Pins,
   type Row,
-  type RowHead,
   type RowKind,
+  type RowMetadata,
   type RowNeed,
   type RowObserver,
   type RowWait,
@@ -77,12 +77,12 @@ export class MemoryKeyspace implements Keyspace {
     return database.get(hashSlotOf(slot), key, isShared);
   }
 
-  head(slot: Slot, key: Uint8Array): RowHead | null | undefined {
+  metadata(slot: Slot, key: Uint8Array): RowMetadata | null | undefined {
     const database = this.databases.forRead(slot);
     if (database === undefined) return null;
-    const found = database.head(hashSlotOf(slot), key);
+    const found = database.metadata(hashSlotOf(slot), key);
     if (found !== undefined || !this.#loadNow(database.keyIndex, slot, key, false)) return found;
-    return database.head(hashSlotOf(slot), key);
+    return database.metadata(hashSlotOf(slot), key);
   }
 
   expiryOf(slot: Slot, key: Uint8Array): number | undefined {

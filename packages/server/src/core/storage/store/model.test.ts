@@ -34,7 +34,7 @@ type Step =
   | {
       readonly do: "fetch";
       readonly group: number;
-      readonly needs: readonly (readonly [key: string, headOnly: boolean])[];
+      readonly needs: readonly (readonly [key: string, metadataOnly: boolean])[];
       readonly urgency: FetchUrgency;
       readonly hold: boolean;
     }
@@ -222,16 +222,16 @@ class Run {
     const [keyspace, model] = [this.keyspaces[group] as Keyspace, this.models[group] as Model];
     const { clears } = model;
     keyspace.fetch(
-      needs.map(([key, headOnly]) => ({ slot: slotOf(key), key, headOnly })),
+      needs.map(([key, metadataOnly]) => ({ slot: slotOf(key), key, metadataOnly })),
       (pins) => {
         expect(generation).toBe(this.#generation);
         // A row that was fetched before a clear need not be in memory.
-        for (const [key, headOnly] of clears === model.clears ? needs : []) {
-          const head = keyspace.head(slotOf(key), latin1Bytes(key));
+        for (const [key, metadataOnly] of clears === model.clears ? needs : []) {
+          const head = keyspace.metadata(slotOf(key), latin1Bytes(key));
           // While the key index is full, a key's absence can be forgotten. The caller then fetches again.
           if (head === undefined && model.value(key) === null && this.sizes.keyIndexBytesMax !== PLENTY) continue;
           expect(head).toBeDefined();
-          if (!headOnly) expect(peek(keyspace, key)).toBe(model.value(key));
+          if (!metadataOnly) expect(peek(keyspace, key)).toBe(model.value(key));
         }
         this.check(group);
         if (hold) this.#pins.push(pins);
@@ -278,7 +278,7 @@ class Run {
     for (const key of KEYS) {
       const found = peek(keyspace, key);
       if (found !== undefined) expect(found).toBe(model.value(key));
-      const head = keyspace.head(slotOf(key), latin1Bytes(key));
+      const head = keyspace.metadata(slotOf(key), latin1Bytes(key));
       if (head !== undefined) expect(head?.payload.length).toBe(model.value(key)?.length);
       if (head === undefined) expect(found).toBeUndefined();
       const end = keyspace.expiryOf(slotOf(key), latin1Bytes(key));

@@ -22,7 +22,7 @@ export const NO_ROW = -1;
 export const NEVER_MS: number = Number.MAX_SAFE_INTEGER;
 
 /** The metadata of a row. It can be in memory even when the value is not. */
-export interface RowHead {
+export interface RowMetadata {
   readonly kind: RowKind;
   /** The expiry in milliseconds of log time, or 0 if the key has no TTL. */
   readonly expiresAtMs: number;
@@ -33,7 +33,7 @@ export interface RowHead {
 }
 
 /** The primary row of a key. A `Row` is immutable: to change a key, put a new row. */
-export interface Row extends RowHead {
+export interface Row extends RowMetadata {
   /**
    * When a row is passed to `put`, the store copies the payload. A large payload that has its own buffer is not copied;
    * the store takes ownership of it.
@@ -44,13 +44,13 @@ export interface Row extends RowHead {
   readonly payload: Uint8Array;
 }
 
-type Payload = RowHead["payload"];
+type Payload = RowMetadata["payload"];
 
 /**
  * Rows are class instances to keep one V8 shape. An object literal changes its shape with the first expiry or version
  * beyond 31 bits, and optimized code then keeps creating the deprecated shape.
  */
-class MadeRow<Bytes extends Payload> implements RowHead {
+class MadeRow<Bytes extends Payload> implements RowMetadata {
   readonly kind: RowKind;
   readonly expiresAtMs: number;
   readonly version: number;
@@ -64,10 +64,10 @@ class MadeRow<Bytes extends Payload> implements RowHead {
   }
 }
 
-/** Creates a `Row`, or a `RowHead` if `payload` has only a length. */
+/** Creates a `Row`, or a `RowMetadata` if `payload` has only a length. */
 export const newRow = <Bytes extends Payload>(
   kind: RowKind,
   expiresAtMs: number,
   version: number,
   payload: Bytes,
-): RowHead & { readonly payload: Bytes } => new MadeRow(kind, expiresAtMs, version, payload);
+): RowMetadata & { readonly payload: Bytes } => new MadeRow(kind, expiresAtMs, version, payload);

@@ -167,8 +167,10 @@ class NodeStore implements Store {
         }
       },
       onCorruption: (damages, resume) => {
-        const places = damages.map(({ where }) => where);
-        this.#env.log("error", "a compaction is paused because it met corrupt data in an SSTable", { places });
+        const locations = damages.map(({ where }) => where);
+        this.#env.log("error", "a compaction is paused because it met corrupt data in an SSTable", {
+          places: locations,
+        });
         this.#compactions.add({ damages, resume });
       },
     });

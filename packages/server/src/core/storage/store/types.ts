@@ -9,9 +9,9 @@ import type {
   SlotRange,
 } from "../../base/index.ts";
 import type { PinnedRows } from "./pinned-rows.ts";
-import type { Row, RowHead, RowKind } from "./row.ts";
+import type { Row, RowKind, RowMetadata } from "./row.ts";
 
-export { NEVER_MS, NO_ROW, type Row, type RowHead, RowKind } from "./row.ts";
+export { NEVER_MS, NO_ROW, type Row, RowKind, type RowMetadata } from "./row.ts";
 
 export interface RowKey {
   readonly slot: Slot;
@@ -22,7 +22,7 @@ export interface RowKey {
 /** A row to fetch from the engine. */
 export interface RowNeed extends RowKey {
   /** True if the caller needs only the row's metadata. */
-  readonly headOnly?: boolean;
+  readonly metadataOnly?: boolean;
   /** True if the row is a B+tree page. `key` is then the page's name. */
   readonly isPage?: boolean;
 }
@@ -178,7 +178,7 @@ export interface Keyspace {
   /** Estimates how often the key was accessed recently. The result differs between replicas. */
   accessCountOf(key: Uint8Array): number;
   /** Like `get`, but returns only the metadata, which stays in memory longer than a large value does. */
-  head(slot: Slot, key: Uint8Array): RowHead | null | undefined;
+  metadata(slot: Slot, key: Uint8Array): RowMetadata | null | undefined;
   /**
    * Writes the key's row. The old row need not be in memory, but its expiry must be known: `expiryOf` must not return
    * undefined. The same applies to `delete`.

@@ -17,7 +17,7 @@ import { objectCountOf, replyBytes, replyObjectsMax } from "../replies.ts";
 import { replyTooLarge, tooManyElements } from "../reply-errors.ts";
 import { slotFor } from "../slots.ts";
 import { WRONG_TYPE } from "../string-row.ts";
-import { type CommandContext, type CommandSpec, CACHE_MISS, type Reply } from "../types.ts";
+import { CACHE_MISS, type CommandContext, type CommandSpec, type Reply } from "../types.ts";
 import { checkRoots, withUnsharedId } from "./unshared-id.ts";
 
 export type HandlerResult = Reply | typeof CACHE_MISS;

@@ -80,7 +80,7 @@ export function getAll(context: CommandContext, slot: Slot, args: Args, what: "f
     const { tree } = hash;
     for (let exists = tree.seekAt(0); exists; exists = tree.next()) {
       if (!hash.isLive) continue;
-      if (what !== "values") packer.tail(tree);
+      if (what !== "values") packer.suffix(tree);
       if (what !== "fields") hash.packFieldValue();
       count += 1;
     }

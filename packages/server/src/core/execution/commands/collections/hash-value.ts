@@ -202,8 +202,8 @@ export class Hash extends Collection {
     let bytes = 0;
     for (let exists = expiries.seekAt(0); exists && fields.length < fieldsMax; exists = expiries.next()) {
       if (expiryAt(expiries.key, 0) > this.context.nowMs || bytes > EXPIRED_BATCH_BYTES) break;
-      fields.push(expiries.tail);
-      bytes += expiries.tail.length;
+      fields.push(expiries.suffix);
+      bytes += expiries.suffix.length;
     }
     return fields;
   }

@@ -384,7 +384,7 @@ export const hashCommands: readonly CommandSpec[] = defineCommands("hash", [
       const hash = Hash.find(context, slot, arg(args, 0));
       return scanMembers(hash, options, hash?.tree, (tree, items) => {
         if (hash?.isLive !== true) return;
-        items.bulk(tree.tail);
+        items.bulk(tree.suffix);
         if (!options.isNamesOnly) items.bulk(hash.fieldValue);
       });
     },

@@ -104,7 +104,7 @@ export function scanMembers(
     const hash = hashAt(tree.key);
     if (examined >= count && hash !== last) return array([bulkText(String(hash)), array(found.items)]);
     last = hash;
-    if (glob === undefined || glob.matches(latin1(tree.tail))) visit(tree, found);
+    if (glob === undefined || glob.matches(latin1(tree.suffix))) visit(tree, found);
     if (glob !== undefined) value.context.charge(glob.steps);
     if (glob !== undefined) glob.steps = 0;
     exists = tree.next();
@@ -123,7 +123,7 @@ export function scanWhole(
   const found = new ReplyItems(value.context);
   const glob = pattern === undefined ? undefined : new Glob(latin1(pattern), true);
   for (let exists = tree?.seekAt(0); tree !== undefined && exists; exists = tree.next()) {
-    if (glob === undefined || glob.matches(latin1(tree.tail))) visit(tree, found);
+    if (glob === undefined || glob.matches(latin1(tree.suffix))) visit(tree, found);
   }
   if (glob !== undefined) value?.context.charge(glob.steps);
   return array([bulkText("0"), array(found.items)]);

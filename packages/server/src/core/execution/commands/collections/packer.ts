@@ -159,9 +159,9 @@ export class Packer {
   }
 
   /** Writes the member or field name at the cursor. */
-  tail(tree: Cursor): void {
-    if (tree.locate()) this.from(tree.page, tree.tailFrom, tree.valueFrom);
-    else this.bulk(tree.tail);
+  suffix(tree: Cursor): void {
+    if (tree.locate()) this.from(tree.page, tree.suffixFrom, tree.valueFrom);
+    else this.bulk(tree.suffix);
   }
 
   /** Writes the value at the cursor. */

@@ -1,7 +1,7 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import { hashSlotOf, inAnySlots, latin1Bytes, slot } from "../../../base/index.ts";
-import { type CommandSpec, commandByName, CACHE_MISS, type Reply, slotOfKey } from "../index.ts";
+import { CACHE_MISS, type CommandSpec, commandByName, type Reply, slotOfKey } from "../index.ts";
 import { Rows, shown } from "../testing/rows.ts";
 
 const KEYS = ["a", "b", "c", "d"];

@@ -56,7 +56,7 @@ function rehashAll(context: CommandContext, source: Members, to: Slot): ElementB
   const { tree, hasScores } = source;
   const batch = batchFor(source, tree.count);
   for (let exists = tree.seekAt(0); exists; exists = tree.next()) {
-    batch.add(hashIn(context, to, tree.tail), tree.tail, hasScores ? tree.value : EMPTY_BYTES);
+    batch.add(hashIn(context, to, tree.suffix), tree.suffix, hasScores ? tree.value : EMPTY_BYTES);
   }
   return batch;
 }
@@ -67,7 +67,7 @@ function rehashSome(context: CommandContext, source: Members, to: Slot, wanted: 
   const batch = batchFor(source, wanted.count);
   let isComplete = true;
   for (let exists = wanted.seekAt(0); exists; exists = wanted.next()) {
-    const member = wanted.tail;
+    const member = wanted.suffix;
     const hash = hashIn(context, slot, member);
     try {
       if (!tree.seek(hash, member)) continue;
@@ -148,7 +148,7 @@ export function copyRehashed(context: CommandContext, from: Location, row: Row, 
 function copyScores({ context, tree }: Collection, target: Collection): void {
   if (!context.charge(tree.count * MEMBER_WORK_BYTES)) missPage();
   const byScore = new ElementBatch(SCORE_KEY_BYTES, tree.count);
-  for (let exists = tree.seekAt(0); exists; exists = tree.next()) byScore.add(tree.key, tree.tail);
+  for (let exists = tree.seekAt(0); exists; exists = tree.next()) byScore.add(tree.key, tree.suffix);
   new SortedSet(target).fillByScore(byScore);
 }
 
@@ -156,14 +156,14 @@ function copyScores({ context, tree }: Collection, target: Collection): void {
 function copyFields(source: Collection, target: Collection): void {
   const { context, tree } = source;
   for (let exists = tree.seekAt(0); exists; exists = tree.next()) {
-    const hash = hashIn(context, target.slot, tree.tail);
-    target.tree.seek(hash, tree.tail);
-    target.tree.insert(hash, tree.tail, tree.value);
+    const hash = hashIn(context, target.slot, tree.suffix);
+    target.tree.seek(hash, tree.suffix);
+    target.tree.insert(hash, tree.suffix, tree.value);
   }
   const [expiries, copied] = [source.stored.tree(1), target.stored.tree(1)];
   for (let exists = expiries.seekAt(0); exists; exists = expiries.next()) {
-    copied.seek(expiries.key, expiries.tail);
-    copied.insert(expiries.key, expiries.tail, expiries.value);
+    copied.seek(expiries.key, expiries.suffix);
+    copied.insert(expiries.key, expiries.suffix, expiries.value);
   }
   target.stored.nextExpiryMs = source.stored.nextExpiryMs;
 }

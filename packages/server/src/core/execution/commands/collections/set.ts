@@ -103,7 +103,7 @@ function allMembers(context: CommandContext, slot: Slot, args: Args): Reply {
   packer.begin(context);
   if (!reader.find(context, slot, arg(args, 0))) return packer.items("set", 0);
   const { tree } = reader;
-  for (let exists = tree.seekAt(0); exists; exists = tree.next()) packer.tail(tree);
+  for (let exists = tree.seekAt(0); exists; exists = tree.next()) packer.suffix(tree);
   return packer.items("set", tree.count);
 }
 
@@ -128,8 +128,8 @@ function pop(context: CommandContext, slot: Slot, args: Args): Reply {
   const { tree } = set;
   const removedMembers = new ElementBatch(HASH_BYTES);
   eachRandom(set, tree, count ?? 1, () => {
-    found.bulk(tree.tail);
-    removedMembers.add(tree.key, tree.tail);
+    found.bulk(tree.suffix);
+    removedMembers.add(tree.key, tree.suffix);
   });
   tree.removeAll(removedMembers, removedMembers.sorted());
   if (removedMembers.count > 0) set.save();
@@ -146,7 +146,7 @@ function randomMembers(context: CommandContext, slot: Slot, args: Args): Reply {
   const set = findCollection(context, slot, arg(args, 0), SET);
   if (set === undefined) return count === undefined ? NIL : array([]);
   const found = new ReplyItems(context);
-  eachRandom(set, set.tree, count ?? 1, () => found.bulk(set.tree.tail));
+  eachRandom(set, set.tree, count ?? 1, () => found.bulk(set.tree.suffix));
   return count === undefined ? (found.items[0] as Reply) : array(found.items);
 }
 
@@ -177,7 +177,7 @@ function combine(sets: readonly (Tree | undefined)[], operation: Operation, limi
   if (operation === "union") {
     forEachMerged(trees, ([at]) => {
       const tree = trees[at as number] as Tree;
-      found.add(tree.key, tree.tail);
+      found.add(tree.key, tree.suffix);
     });
     return found;
   }
@@ -186,7 +186,7 @@ function combine(sets: readonly (Tree | undefined)[], operation: Operation, limi
   const [first, ...others] = trees as [Tree, ...Tree[]];
   const isIn = (other: Tree): boolean => other.follow(first);
   for (let exists = first.seekAt(0); exists; exists = first.next()) {
-    if (operation === "inter" ? others.every(isIn) : !others.some(isIn)) found.add(first.key, first.tail);
+    if (operation === "inter" ? others.every(isIn) : !others.some(isIn)) found.add(first.key, first.suffix);
     if (found.count === limit && limit > 0) break;
   }
   return found;
@@ -197,7 +197,7 @@ const combineAndReply =
   (context, slot, args) => {
     const found = new ReplyItems(context);
     const members = combine(setsOf(context, slot, args, operation), operation);
-    for (let at = 0; at < members.count; at += 1) found.bulk(members.tailOf(at));
+    for (let at = 0; at < members.count; at += 1) found.bulk(members.suffixOf(at));
     return { type: "set", items: found.items };
   };
 
@@ -375,7 +375,7 @@ export const setCommands: readonly CommandSpec[] = defineCommands("set", [
     ...scanChecks("none"),
     run: (context, slot, args) => {
       const set = findCollection(context, slot, arg(args, 0), SET);
-      return scanMembers(set, scanOptions(args, "none"), set?.tree, (tree, items) => items.bulk(tree.tail));
+      return scanMembers(set, scanOptions(args, "none"), set?.tree, (tree, items) => items.bulk(tree.suffix));
     },
   },
   {

@@ -196,9 +196,9 @@ function randomMembers(context: CommandContext, slot: Slot, args: Args): Reply {
   const found = new ReplyItems(context);
   const entries: Pair[] = [];
   eachRandom(set.value, set.tree, count ?? 1, () => {
-    const { tail } = set.tree;
-    found.bulk(tail);
-    if (withScores) entries.push([bulk(tail), double(scoreOfKey(set.tree.key))]);
+    const { suffix } = set.tree;
+    found.bulk(suffix);
+    if (withScores) entries.push([bulk(suffix), double(scoreOfKey(set.tree.key))]);
   });
   if (count === undefined) return found.items[0] as Reply;
   return withScores ? { type: "pairs", entries } : array(found.items);
@@ -209,7 +209,7 @@ function scan(context: CommandContext, slot: Slot, args: Args): Reply {
   const set = SortedSet.find(context, slot, arg(args, 0));
   const byMember = set?.byMember;
   const visit = (tree: Tree, items: ReplyItems): void => {
-    items.bulk(tree.tail);
+    items.bulk(tree.suffix);
     if (!options.isNamesOnly) items.add(scoreText(scoreOfKey(tree === byMember ? tree.value : tree.key)));
   };
   return byMember === undefined

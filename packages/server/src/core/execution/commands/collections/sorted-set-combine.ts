@@ -137,8 +137,8 @@ function union(sources: readonly Source[], { weights, aggregate }: Combination, 
       const score = weighted(source.score(), weight);
       sum = sum === undefined ? score : combined(sum, score, aggregate);
     }
-    const { key, tail } = trees[having[0] as number] as Tree;
-    members.add(key, tail, scoreKey(sum as number));
+    const { key, suffix } = trees[having[0] as number] as Tree;
+    members.add(key, suffix, scoreKey(sum as number));
   });
   return members;
 }
@@ -152,7 +152,7 @@ function intersect(sources: readonly Source[], { weights, aggregate }: Combinati
     if (!others.every(({ source }) => source.tree.follow(tree))) continue;
     let score = weighted(first.source.score(), first.weight);
     for (const { source, weight } of others) score = combined(score, weighted(source.score(), weight), aggregate);
-    members.add(tree.key, tree.tail, scoreKey(score));
+    members.add(tree.key, tree.suffix, scoreKey(score));
     if (members.count === limit) break;
   }
   return members;
@@ -162,7 +162,7 @@ function subtract([first, ...others]: readonly Source[]): ElementBatch {
   const members = found();
   const { tree, score } = first as Source;
   for (let exists = tree.seekAt(0); exists; exists = tree.next()) {
-    if (!others.some((other) => other.tree.follow(tree))) members.add(tree.key, tree.tail, scoreKey(score()));
+    if (!others.some((other) => other.tree.follow(tree))) members.add(tree.key, tree.suffix, scoreKey(score()));
   }
   return members;
 }
@@ -186,7 +186,7 @@ const combineAndReply =
     const members = inOrderOfScores(combine(context, slot, operation, given));
     const order = members.sorted();
     const reply = new ReplyItems(context);
-    for (const at of order) reply.bulk(members.tailOf(at));
+    for (const at of order) reply.bulk(members.suffixOf(at));
     if (!given.withScores) return array(reply.items);
     return {
       type: "pairs",

@@ -21,7 +21,7 @@ export abstract class SortedSetReader extends InPlaceEditor {
   /** Moves the cursor of `byMember` to a member. Returns false if the member does not exist. */
   seekMember(member: Uint8Array): boolean {
     const { byMember } = this;
-    return byMember === this.tree ? byMember.seekTail(member) : this.seek(member, byMember);
+    return byMember === this.tree ? byMember.seekSuffix(member) : this.seek(member, byMember);
   }
 
   /** Moves the cursor of the score tree to a member whose score is known. */
@@ -48,7 +48,7 @@ export abstract class SortedSetReader extends InPlaceEditor {
 
   /** Appends the member at the cursor of the score tree to the reply. */
   pack(withScore: boolean): void {
-    packer.tail(this.tree);
+    packer.suffix(this.tree);
     if (withScore) packer.score(this.scoreAtCursor);
   }
 

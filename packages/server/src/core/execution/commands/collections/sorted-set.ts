@@ -12,7 +12,7 @@ export const HASH_BYTES = 6;
 /** Turns a batch whose values are score keys into a batch that is keyed by score. The result is not sorted yet. */
 export function inOrderOfScores(members: ElementBatch): ElementBatch {
   const byScore = new ElementBatch(SCORE_KEY_BYTES, members.count);
-  for (let at = 0; at < members.count; at += 1) byScore.add(members.valueOf(at), members.tailOf(at));
+  for (let at = 0; at < members.count; at += 1) byScore.add(members.valueOf(at), members.suffixOf(at));
   return byScore;
 }
 
@@ -50,7 +50,7 @@ export class SortedSet {
 
   scoreOf(member: Uint8Array): number | undefined {
     const { byMember } = this;
-    if (byMember === undefined) return this.tree.seekTail(member) ? scoreOfKey(this.tree.key) : undefined;
+    if (byMember === undefined) return this.tree.seekSuffix(member) ? scoreOfKey(this.tree.key) : undefined;
     return this.value.seek(member, byMember) ? scoreOfKey(byMember.value) : undefined;
   }
 
@@ -104,8 +104,8 @@ export class SortedSet {
     } else if (this.byMember !== undefined) {
       const removedMembers = new ElementBatch(HASH_BYTES, count);
       eachFrom(this.tree, from, count, 1, () => {
-        const { tail } = this.tree;
-        removedMembers.add(this.value.hash(tail), tail);
+        const { suffix } = this.tree;
+        removedMembers.add(this.value.hash(suffix), suffix);
       });
       this.#memberIndex().removeAll(removedMembers, removedMembers.sorted());
     }
@@ -121,7 +121,7 @@ export class SortedSet {
     if (byMember !== undefined) {
       const hashed = new ElementBatch(HASH_BYTES, members.count);
       for (let at = 0; at < members.count; at += 1) {
-        const member = members.tailOf(at);
+        const member = members.suffixOf(at);
         hashed.add(this.value.hash(member), member);
       }
       byMember.removeAll(hashed, hashed.sorted());
@@ -141,8 +141,8 @@ export class SortedSet {
     const { tree } = this;
     const members = new ElementBatch(HASH_BYTES, tree.count, SCORE_KEY_BYTES);
     for (let exists = tree.seekAt(0); exists; exists = tree.next()) {
-      const { tail } = tree;
-      members.add(this.value.hash(tail), tail, tree.key);
+      const { suffix } = tree;
+      members.add(this.value.hash(suffix), suffix, tree.key);
     }
     to.fill(members, members.sorted());
   }

@@ -29,7 +29,7 @@ class RecordingRows extends Rows {
   readonly events = new KeyEvents(CLASSES);
 
   presenceOf(at: Slot, key: Uint8Array): Presence {
-    return this.head(at, key) === null ? "absent" : "present";
+    return this.metadata(at, key) === null ? "absent" : "present";
   }
 
   override editRow(at: Slot, key: Uint8Array, edit: RowEdit): void {

@@ -1,6 +1,6 @@
 import { latin1, mapKeyOf, type Slot } from "../../../base/index.ts";
 import { selectedDatabase } from "../slots.ts";
-import { type CommandContext, type CommandSpec, CACHE_MISS, type Reply } from "../types.ts";
+import { CACHE_MISS, type CommandContext, type CommandSpec, type Reply } from "../types.ts";
 import { keysOf } from "../validate.ts";
 import { CLASS_OF_EVENT, type EventClass, type EventName } from "./classes.ts";
 import type { EventRecorder, EventRule, EventSink, KeyChange, KeyEvent, RanCommand } from "./types.ts";

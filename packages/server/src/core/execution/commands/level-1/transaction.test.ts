@@ -9,9 +9,9 @@ import {
   VALUE_BYTES_MAX,
 } from "../../../base/index.ts";
 import {
+  type CACHE_MISS,
   type CommandSpec,
   commandByName,
-  type CACHE_MISS,
   type Reply,
   TransactionEncoder,
   transactions,

@@ -10,7 +10,7 @@ import { err, TOO_MUCH_WORK } from "../errors.ts";
 import { Overlay } from "../overlay.ts";
 import { replyBytesBelowLevel3 } from "../replies.ts";
 import type { Transaction } from "../transaction-format.ts";
-import { type CommandContext, NIL_ARRAY, CACHE_MISS, type Reply } from "../types.ts";
+import { CACHE_MISS, type CommandContext, NIL_ARRAY, type Reply } from "../types.ts";
 import { growthAlone } from "./costs.ts";
 import { workOf } from "./work.ts";
 
@@ -33,7 +33,7 @@ function runCommands(
   overlay: Overlay,
 ): Reply | typeof CACHE_MISS {
   for (const { key, version } of transaction.watched) {
-    const row = context.head(slot, key);
+    const row = context.metadata(slot, key);
     if (row === undefined) return CACHE_MISS;
     if ((row?.version ?? 0) !== version) return NIL_ARRAY;
   }
@@ -60,11 +60,7 @@ function runCommands(
 /**
  * Runs a transaction by the rules of format level 1. These rules are frozen, because they decide what its entries mean.
  */
-export function runAtLevel1(
-  context: CommandContext,
-  slot: Slot,
-  transaction: Transaction,
-): Reply | typeof CACHE_MISS {
+export function runAtLevel1(context: CommandContext, slot: Slot, transaction: Transaction): Reply | typeof CACHE_MISS {
   let growth = 0;
   for (const { spec, args } of transaction.commands) growth += growthAlone(spec, args);
   if (growth > TRANSACTION_GROWTH_BYTES_MAX) return GROWS_TOO_MUCH;

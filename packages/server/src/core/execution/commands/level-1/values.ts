@@ -29,7 +29,7 @@ export function needsSeveralValues(spec: CommandSpec): boolean {
 export function exceedsValues(context: CommandContext, slot: Slot, keys: readonly Uint8Array[]): boolean | undefined {
   let bytes = 0;
   for (const key of keys) {
-    const row = context.head(slot, key);
+    const row = context.metadata(slot, key);
     if (row === undefined) return undefined;
     if (row !== null) bytes += row.payload.length;
   }
@@ -39,7 +39,7 @@ export function exceedsValues(context: CommandContext, slot: Slot, keys: readonl
 function distinctBytes(context: CommandContext, slot: Slot, keys: readonly Uint8Array[]): number {
   let bytes = 0;
   for (const key of new Map(keys.map((each) => [context.latin1(each), each])).values()) {
-    bytes += context.head(slot, key)?.payload.length ?? 0;
+    bytes += context.metadata(slot, key)?.payload.length ?? 0;
   }
   return bytes;
 }

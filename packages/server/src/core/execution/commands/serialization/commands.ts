@@ -12,7 +12,7 @@ import { expireMoment, invalidExpireTime, PX, PXAT } from "../expire-time.ts";
 import { word } from "../keywords.ts";
 import { bulk } from "../replies.ts";
 import { NONDETERMINISTIC_OUTPUT } from "../tips.ts";
-import { type CommandContext, type CommandSpec, NIL, CACHE_MISS, OK, ONE_KEY, type Reply } from "../types.ts";
+import { CACHE_MISS, type CommandContext, type CommandSpec, NIL, OK, ONE_KEY, type Reply } from "../types.ts";
 import { dumpValue } from "./dump.ts";
 import { RESTORE_OPCODE } from "./limits.ts";
 import { migratedKeys } from "./migrate.ts";

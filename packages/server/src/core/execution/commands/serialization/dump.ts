@@ -72,8 +72,8 @@ function collectionSource(context: CommandContext, slot: Slot, key: Uint8Array, 
   charge(context, count * ELEMENT_WORK_BYTES);
   if (type === STREAM) return streamSource(new Stream(value));
   if (type === LIST) return { type: "list", count, members: each(tree, () => tree.value) };
-  if (type === SET) return { type: "set", count, members: each(tree, () => tree.tail) };
-  return { type: "zset", count, members: each(tree, () => ({ member: tree.tail, score: scoreOfKey(tree.key) })) };
+  if (type === SET) return { type: "set", count, members: each(tree, () => tree.suffix) };
+  return { type: "zset", count, members: each(tree, () => ({ member: tree.suffix, score: scoreOfKey(tree.key) })) };
 }
 
 /** Calls `read` with the cursor at each element in turn. */
@@ -92,7 +92,7 @@ function hashSource(hash: Hash): ValueSource {
   }
   function* fields(): Generator<HashField> {
     for (let exists = tree.seekAt(0); exists; exists = tree.next())
-      if (hash.isLive) yield { name: tree.tail, value: hash.fieldValue, expiresAtMs: hash.expiresAtMs };
+      if (hash.isLive) yield { name: tree.suffix, value: hash.fieldValue, expiresAtMs: hash.expiresAtMs };
   }
   return { type: "hash", count, earliestExpiryMs: Number.isFinite(earliestMs) ? earliestMs : 0, fields: fields() };
 }

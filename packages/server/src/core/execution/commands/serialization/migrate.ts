@@ -114,7 +114,7 @@ export const migrateSteps: Readonly<Record<"read" | "delete", CommandSpec>> = {
     keys: ONE_KEY,
     run: abortable((context, slot, args) => {
       const key = arg(args, 0);
-      const row = context.head(slot, key);
+      const row = context.metadata(slot, key);
       if (row === undefined) missPage();
       if (row === null) return NIL;
       if (Number(parseInt64(arg(args, 1))) !== versionOf(context, slotFor(slot, key), row)) return ZERO;

@@ -162,7 +162,7 @@ class ValueBuilder implements ValueVisitor {
     this.#members = undefined;
     const order = members.sorted();
     for (let at = 1; at < order.length; at += 1) {
-      if (compareBytes(members.tailOf(order[at - 1] as number), members.tailOf(order[at] as number)) === 0)
+      if (compareBytes(members.suffixOf(order[at - 1] as number), members.suffixOf(order[at] as number)) === 0)
         badFormat(MEMBER_TWICE);
     }
     if (this.#type === "set") return this.#value.tree.fill(members, order);

@@ -138,7 +138,9 @@ test("the options of RESTORE, and expiry by log time", () => {
   expect(restore(rows, payload, "0", "replace", "idletime", "1", "freq", "1")).toMatch(/syntax error/);
   expect(restore(rows, payload, "-1")).toMatch(/Invalid TTL/);
   expect(restore(rows, payload.with(3, 0x55), "0", "replace")).toMatch(/version or checksum are wrong/);
-  expect(restore(rows, withTrailer(payload.subarray(0, -10), 16), "0", "replace")).toMatch(/version or checksum are wrong/);
+  expect(restore(rows, withTrailer(payload.subarray(0, -10), 16), "0", "replace")).toMatch(
+    /version or checksum are wrong/,
+  );
   expect(rows.ask("hlen k")).toBe("2");
   expect(restore(rows, payload, "900", "replace", "absttl")).toBe("OK");
   expect(rows.ask("exists k")).toBe("0");

@@ -29,7 +29,7 @@ function eachResult(
   const { elements, order } = selectElements(context, slot, key, options);
   const reader = new PatternReader(context, slot);
   for (const at of order) {
-    const element = elements.tailOf(at);
+    const element = elements.suffixOf(at);
     for (const pattern of options.gets) {
       const value = reader.valueFor(pattern, element);
       chargeOrAbort(context, VALUE_WORK_BYTES + (value?.length ?? 0));

@@ -24,7 +24,7 @@ const PRESENT = Uint8Array.of(1);
 /** Half the memory of a `Uint8Array` that refers to other bytes, because `holdOrAbort` doubles it. */
 const VIEW_BYTES = 48;
 
-/** The elements are the tails of a batch, and `order` lists the indexes of the selected ones. */
+/** The elements are the suffixes of a batch, and `order` lists the indexes of the selected ones. */
 export interface Selection {
   readonly elements: ElementBatch;
   readonly order: Uint32Array;
@@ -43,7 +43,7 @@ function readElements(source: Collection, offset: number, count: number, isBackw
   const { context, tree, type } = source;
   const elements = new ElementBatch(0);
   eachFrom(tree, isBackward ? tree.count - 1 - offset : offset, count, isBackward ? -1 : 1, () => {
-    const element = type.kind === RowKind.list ? tree.value : tree.tail;
+    const element = type.kind === RowKind.list ? tree.value : tree.suffix;
     holdOrAbort(context, element.length);
     elements.add(EMPTY_BYTES, element);
   });
@@ -54,7 +54,7 @@ function readElements(source: Collection, offset: number, count: number, isBackw
 function readWeights(source: Collection, elements: ElementBatch, { by }: SortOptions): (Uint8Array | undefined)[] {
   const reader = new PatternReader(source.context, source.slot);
   const weights = Array.from({ length: elements.count }, (_, at) => {
-    const weight = reader.valueFor(by ?? "element", elements.tailOf(at));
+    const weight = reader.valueFor(by ?? "element", elements.suffixOf(at));
     // A value in pages is charged once, but each read of it makes a copy.
     holdOrAbort(source.context, VIEW_BYTES + (weight?.length ?? 0));
     return weight;
@@ -70,12 +70,12 @@ function sortKeysOf(source: Collection, elements: ElementBatch, options: SortOpt
   const keys = new ElementBatch(isAlphabetic ? PRESENT.length : SCORE_KEY_BYTES, elements.count);
   const score = new Uint8Array(SCORE_KEY_BYTES);
   for (let at = 0; at < elements.count; at += 1) {
-    const element = elements.tailOf(at);
+    const element = elements.suffixOf(at);
     const weight = weights === undefined ? element : weights[at];
-    const tail = isAlphabetic ? (weight ?? EMPTY_BYTES) : element;
-    holdOrAbort(source.context, keys.keyBytes + tail.length);
-    if (isAlphabetic) keys.add(weight === undefined ? MISSING : PRESENT, tail);
-    else keys.add(scoreKey(weight === undefined ? 0 : parseScore(weight, NOT_A_NUMBER), score), tail);
+    const suffix = isAlphabetic ? (weight ?? EMPTY_BYTES) : element;
+    holdOrAbort(source.context, keys.keyBytes + suffix.length);
+    if (isAlphabetic) keys.add(weight === undefined ? MISSING : PRESENT, suffix);
+    else keys.add(scoreKey(weight === undefined ? 0 : parseScore(weight, NOT_A_NUMBER), score), suffix);
   }
   return keys;
 }

@@ -3,7 +3,7 @@ import { groupId, isInAnySlots, latin1Bytes, SLOT_COUNT } from "../../../base/in
 import { denialOf, readUser } from "../../acl/index.ts";
 import { ScriptTexts, ShardScripts } from "../../scripting/index.ts";
 import { testEngine } from "../../scripting/testing/engine.ts";
-import { type CommandSpec, commandByName, CACHE_MISS, type ShardOf, validateCommand } from "../index.ts";
+import { CACHE_MISS, type CommandSpec, commandByName, type ShardOf, validateCommand } from "../index.ts";
 import { Rows } from "../testing/rows.ts";
 
 function parsed(line: string): [CommandSpec, Uint8Array[]] {

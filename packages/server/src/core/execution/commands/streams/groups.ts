@@ -69,23 +69,23 @@ function startsWith(bytes: Uint8Array, prefix: Uint8Array): boolean {
   return true;
 }
 
-function rankOf(tree: Tree, tail: Uint8Array): number {
-  tree.seek(EMPTY_BYTES, tail);
+function rankOf(tree: Tree, suffix: Uint8Array): number {
+  tree.seek(EMPTY_BYTES, suffix);
   return tree.rank();
 }
 
 /** Inserts or updates a record. */
-function set(tree: Tree, tail: Uint8Array, value: Uint8Array): void {
-  if (tree.seek(EMPTY_BYTES, tail)) tree.replace(value);
+function set(tree: Tree, suffix: Uint8Array, value: Uint8Array): void {
+  if (tree.seek(EMPTY_BYTES, suffix)) tree.replace(value);
   else {
     // The names of groups and consumers have the same limit at every format level.
-    checkElementSize(LEVEL_2, tail, value);
-    tree.insert(EMPTY_BYTES, tail, value);
+    checkElementSize(LEVEL_2, suffix, value);
+    tree.insert(EMPTY_BYTES, suffix, value);
   }
 }
 
-function remove(tree: Tree, tail: Uint8Array): void {
-  const found = tree.seek(EMPTY_BYTES, tail);
+function remove(tree: Tree, suffix: Uint8Array): void {
+  const found = tree.seek(EMPTY_BYTES, suffix);
   assert(found, "a group's records and their index entries are consistent");
   tree.remove();
 }
@@ -94,8 +94,8 @@ function remove(tree: Tree, tail: Uint8Array): void {
 function eachFrom(tree: Tree, from: Uint8Array, prefix: Uint8Array, visit: (rest: Uint8Array) => boolean): void {
   tree.seek(EMPTY_BYTES, from);
   for (let exists = tree.moveToElement(); exists; exists = tree.next()) {
-    const { tail } = tree;
-    if (!startsWith(tail, prefix) || !visit(tail.subarray(prefix.length))) return;
+    const { suffix } = tree;
+    if (!startsWith(suffix, prefix) || !visit(suffix.subarray(prefix.length))) return;
   }
 }
 
@@ -298,7 +298,7 @@ export class Group {
     const tree = this.#tree;
     const index = rankOf(tree, inGroup(this.number, Part.pending, undefined, id)) + offset;
     if (index >= tree.count || !tree.seekAt(index)) return undefined;
-    return startsWith(tree.tail, inGroup(this.number, Part.pending)) ? tree.tail.slice(-ID_BYTES) : undefined;
+    return startsWith(tree.suffix, inGroup(this.number, Part.pending)) ? tree.suffix.slice(-ID_BYTES) : undefined;
   }
 
   /** Returns the IDs of the first and last pending entry. The group must have at least one. */
@@ -306,7 +306,7 @@ export class Group {
     const tree = this.#tree;
     const idAt = (index: number): EntryId => {
       tree.seekAt(index);
-      return tree.tail.subarray(-ID_BYTES);
+      return tree.suffix.subarray(-ID_BYTES);
     };
     const end = rankOf(tree, inGroup(this.number, Part.pending + 1));
     return [idAt(rankOf(tree, inGroup(this.number, Part.pending))), idAt(end - 1)];
@@ -343,15 +343,15 @@ export type GroupRecord = { readonly group: number } & (
  * Decodes a record of the tree, or returns undefined for one that only indexes others. In the tree's order, a group
  * precedes its consumers, and they precede its pending entries.
  */
-export function decodeGroupRecord(tail: Uint8Array, value: Uint8Array): GroupRecord | undefined {
+export function decodeGroupRecord(suffix: Uint8Array, value: Uint8Array): GroupRecord | undefined {
   const input = new ByteReader(value);
-  if (tail[0] === GROUP_NAMES) {
+  if (suffix[0] === GROUP_NAMES) {
     const [group, lastId, read] = [input.u32(), input.take(ID_BYTES), input.u64()];
-    return { kind: "group", group, name: tail.subarray(1), lastId, read: read === 0 ? undefined : read - 1 };
+    return { kind: "group", group, name: suffix.subarray(1), lastId, read: read === 0 ? undefined : read - 1 };
   }
-  const group = new DataView(tail.buffer, tail.byteOffset).getUint32(1);
-  const rest = tail.subarray(6);
-  if (tail[5] === Part.consumers)
+  const group = new DataView(suffix.buffer, suffix.byteOffset).getUint32(1);
+  const rest = suffix.subarray(6);
+  if (suffix[5] === Part.consumers)
     return { kind: "consumer", group, name: rest, consumer: input.u32(), seenMs: input.u64(), activeMs: input.u64() };
-  return tail[5] === Part.pending ? { kind: "pending", group, id: rest, ...pendingFrom(value) } : undefined;
+  return suffix[5] === Part.pending ? { kind: "pending", group, id: rest, ...pendingFrom(value) } : undefined;
 }

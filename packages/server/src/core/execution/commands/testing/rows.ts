@@ -16,11 +16,11 @@ import type { ShardScripts } from "../../scripting/index.ts";
 import { testScripts } from "../../scripting/testing/scripts.ts";
 import {
   array,
+  CACHE_MISS,
   type CommandContext,
   type CommandSpec,
   commandByName,
   doubleText,
-  CACHE_MISS,
   type Reply,
   type RowChange,
   type RowEdit,
@@ -49,12 +49,12 @@ export class Rows implements CommandContext {
 
   get(at: Slot, key: Uint8Array): Row | null | undefined {
     // Cost estimates cover only strings. A collection is a short row plus pages.
-    if (this.#values?.has(latin1(key)) === false && this.head(at, key)?.kind === RowKind.string)
+    if (this.#values?.has(latin1(key)) === false && this.metadata(at, key)?.kind === RowKind.string)
       throw new Error(`the command's spec does not say that it looks at the value of ${latin1(key)}`);
-    return this.head(at, key);
+    return this.metadata(at, key);
   }
 
-  head(at: Slot, key: Uint8Array): Row | null | undefined {
+  metadata(at: Slot, key: Uint8Array): Row | null | undefined {
     if (this.absent.has(latin1(key))) return undefined;
     const row = this.rows.get(nameOf(at, key));
     return row === undefined || (row.expiresAtMs !== 0 && row.expiresAtMs <= this.nowMs) ? null : row;
@@ -65,7 +65,7 @@ export class Rows implements CommandContext {
   }
 
   exists(at: Slot, key: Uint8Array): boolean | undefined {
-    const row = this.head(at, key);
+    const row = this.metadata(at, key);
     return row === undefined ? undefined : row !== null;
   }
 
@@ -108,13 +108,13 @@ export class Rows implements CommandContext {
   }
 
   delete(at: Slot, key: Uint8Array): boolean {
-    const found = this.head(at, key) !== null;
+    const found = this.metadata(at, key) !== null;
     this.change([{ slot: at, key, row: null }]);
     return found;
   }
 
   lengthOf(at: Slot, key: Uint8Array): number | undefined {
-    const row = this.head(at, key);
+    const row = this.metadata(at, key);
     return row === undefined ? undefined : (row?.payload.length ?? 0);
   }
 

@@ -31,7 +31,7 @@ class World {
   readonly keyspace = {
     fetch: (needs: readonly RowNeed[], done: (pins: Pins) => void, urgency: FetchUrgency): void => {
       expect(urgency).toBe("background");
-      expect(needs.every(({ headOnly = false }) => headOnly === (this.what === "keys"))).toBe(true);
+      expect(needs.every(({ metadataOnly = false }) => metadataOnly === (this.what === "keys"))).toBe(true);
       const arrive = (): void => {
         this.pinned += 1;
         done({ release: () => (this.pinned -= 1) });

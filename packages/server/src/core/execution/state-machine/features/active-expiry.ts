@@ -183,7 +183,7 @@ export class ActiveExpiry implements LeaderJob, ScheduledWork {
       this.#sweptMs = this.#node.env.monotonicMs();
     }
     if (expiries.length === 0) return this.#endBatch();
-    const needs = expiries.map(({ slot, key }) => ({ slot, key, headOnly: this.#what === "keys" }));
+    const needs = expiries.map(({ slot, key }) => ({ slot, key, metadataOnly: this.#what === "keys" }));
     this.#fetch({ expiries, pins: [] }, needs);
   }
 

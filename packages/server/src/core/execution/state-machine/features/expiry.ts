@@ -2,11 +2,11 @@ import { ByteReader } from "../../../base/index.ts";
 import { nextExpiryOf } from "../../../storage/btree/index.ts";
 import { RowKind } from "../../../storage/store/index.ts";
 import {
+  CACHE_MISS,
   deleteExpiredFields,
   EXPIRED_FIELDS,
   NEEDS_COORDINATOR,
   NO_EVENTS,
-  CACHE_MISS,
   OK,
   prefetchExpiredFields,
 } from "../../commands/index.ts";

@@ -1,6 +1,6 @@
 import { batchWorkOf, DATABASES, handlingWorkOf, mark, slot as toSlot } from "../../../base/index.ts";
 import type { FoundKey } from "../../../storage/store/index.ts";
-import { bulk, errorReply, NEEDS_COORDINATOR, CACHE_MISS, type Reply, versionOf } from "../../commands/index.ts";
+import { bulk, CACHE_MISS, errorReply, NEEDS_COORDINATOR, type Reply, versionOf } from "../../commands/index.ts";
 import { updateTo } from "../../scripting/index.ts";
 import type { CommandState } from "../command-state.ts";
 import type { CommandView } from "../entry.ts";
@@ -158,8 +158,8 @@ export class ParticipantFeature implements ShardFeature<Operation>, CommandGuard
     let isUnchanged = true;
     for (const { slot: given, key, version } of reads) {
       const slot = databases.storedSlotOf(given);
-      const head = keyspace.head(slot, key);
-      if (head === undefined) context.missing.push({ slot, key: context.latin1(key), headOnly: true });
+      const head = keyspace.metadata(slot, key);
+      if (head === undefined) context.missing.push({ slot, key: context.latin1(key), metadataOnly: true });
       else isUnchanged &&= versionOf(context, slot, head) === version && !this.#state.ownership.excludes(slot);
     }
     return context.missing.length > 0 ? undefined : isUnchanged;

@@ -1,5 +1,5 @@
 import { databaseOf, isInRange, mark } from "../../../base/index.ts";
-import { bulk, errorReply, CACHE_MISS, OK, type Reply } from "../../commands/index.ts";
+import { bulk, CACHE_MISS, errorReply, OK, type Reply } from "../../commands/index.ts";
 import { updateTo } from "../../scripting/index.ts";
 import type { CommandState } from "../command-state.ts";
 import type { ShardFeature } from "../feature.ts";

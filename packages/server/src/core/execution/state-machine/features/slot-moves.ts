@@ -1,6 +1,6 @@
 import { DATABASES, databaseOf, hashSlotOf, inDatabase, isInRange, mark, type SlotRange } from "../../../base/index.ts";
 import type { RowNeed } from "../../../storage/store/index.ts";
-import { bulk, errorReply, NEEDS_COORDINATOR, CACHE_MISS, OK, type Reply } from "../../commands/index.ts";
+import { bulk, CACHE_MISS, errorReply, NEEDS_COORDINATOR, OK, type Reply } from "../../commands/index.ts";
 import { updateTo } from "../../scripting/index.ts";
 import type { CommandState } from "../command-state.ts";
 import type { CommandView } from "../entry.ts";

@@ -31,7 +31,7 @@ export class Level1Check {
     scout.open(data, where);
     for (let position = 0; scout.next(); position += 1) {
       const { opcode, slot, args } = scout.command;
-      if (opcode === Opcode.expireKey) context.head(slot, args[0] as Uint8Array);
+      if (opcode === Opcode.expireKey) context.metadata(slot, args[0] as Uint8Array);
       else if (opcode === Opcode.level) decodeLevel(args[0], where);
       if (operationTraits(opcode) !== undefined) continue;
       if (!lookForRows(context, specOf(opcode), slot, args)) this.#refused.push(position);
@@ -57,7 +57,7 @@ function lookForRows(context: RowContext, spec: CommandSpec, slot: Slot, args: r
   const lastValue = values.first === 0 ? -1 : lastKey(values, args.length);
   for (let at = keys.first - 1, last = lastKey(keys, args.length); at <= last; at += keys.step) {
     const key = args[at] as Uint8Array;
-    if (at < values.first - 1 || at > lastValue) context.head(slot, key);
+    if (at < values.first - 1 || at > lastValue) context.metadata(slot, key);
     else context.get(slot, key);
   }
   return true;
@@ -65,7 +65,7 @@ function lookForRows(context: RowContext, spec: CommandSpec, slot: Slot, args: r
 
 function lookForSeveral(context: RowContext, spec: CommandSpec, slot: Slot, args: readonly Uint8Array[]): boolean {
   let known = true;
-  for (const key of keysOf(spec, args)) if (context.head(slot, key) === undefined) known = false;
+  for (const key of keysOf(spec, args)) if (context.metadata(slot, key) === undefined) known = false;
   if (!known) return true;
   const values = level1.valuesOf(spec, args);
   if (level1.exceedsValues(context, slot, values) === true) return false;

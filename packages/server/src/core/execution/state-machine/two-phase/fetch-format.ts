@@ -1,7 +1,7 @@
 /** The read by which the coordinator fetches rows, pages and scripts from a shard (docs/formats/cross-shard.md). */
 
 import { type ByteReader, type ByteWriter, latin1, latin1Bytes } from "../../../base/index.ts";
-import { newRow, type Row, type RowHead, type RowKind } from "../../../storage/store/index.ts";
+import { newRow, type Row, type RowKind, type RowMetadata } from "../../../storage/store/index.ts";
 import type { KeyVersion } from "./operations.ts";
 import {
   type Codec,
@@ -44,7 +44,7 @@ export interface FetchedKey {
   /**
    * The row as it is stored, even if it has expired. Null if there is none, and undefined if the cached row will do.
    */
-  readonly row: Row | RowHead | null | undefined;
+  readonly row: Row | RowMetadata | null | undefined;
   readonly pages: readonly NumberedPage[];
 }
 
@@ -56,7 +56,7 @@ export interface FetchReply {
   readonly keys: readonly FetchedKey[];
 }
 
-export const hasPayload = (row: Row | RowHead): row is Row => row.payload instanceof Uint8Array;
+export const hasPayload = (row: Row | RowMetadata): row is Row => row.payload instanceof Uint8Array;
 
 function writeQuery(out: ByteWriter, query: KeyQuery): void {
   writeSlotKey(out, query);

@@ -48,8 +48,8 @@ export class FetchRun {
     const { keyspace, databases, context } = this.#state;
     const { key } = query;
     const slot = databases.storedSlotOf(query.slot);
-    const head = keyspace.head(slot, key);
-    if (head === undefined) context.missing.push({ slot, key: context.latin1(key), headOnly: true });
+    const head = keyspace.metadata(slot, key);
+    if (head === undefined) context.missing.push({ slot, key: context.latin1(key), metadataOnly: true });
     if (!head) return { row: query.version === 0 ? undefined : null, pages: [] };
 
     const version = versionOf(context, slot, head);

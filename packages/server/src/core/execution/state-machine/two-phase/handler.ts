@@ -1,5 +1,5 @@
 import { ShortInput } from "../../../base/index.ts";
-import { err, type CACHE_MISS, type Reply } from "../../commands/index.ts";
+import { type CACHE_MISS, err, type Reply } from "../../commands/index.ts";
 import type { Codec } from "./wire.ts";
 
 const MALFORMED = err("a message of the coordinator cannot be decoded; the nodes run incompatible versions");

@@ -86,7 +86,7 @@ export class ServingWorld {
       system: (name: string) => system.get(name),
       systemNames: () => [],
       get: (_: Slot, key: Uint8Array) => this.#rowOf(latin1(key)),
-      head: (_: Slot, key: Uint8Array) => this.#rowOf(latin1(key)),
+      metadata: (_: Slot, key: Uint8Array) => this.#rowOf(latin1(key)),
       expiryOf: (_: Slot, key: Uint8Array) => {
         const row = this.#rowOf(latin1(key));
         return row === null ? NO_ROW : row?.expiresAtMs;

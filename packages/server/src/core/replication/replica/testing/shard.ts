@@ -109,10 +109,10 @@ export class ShardReplica {
     return new ShardReplica(this.#id, this.world.crash());
   }
 
-  read(spec: CommandSpec, at: number, args: readonly Uint8Array[] = []): { reply: Reply; undecided: boolean } {
+  read(spec: CommandSpec, at: number, args: readonly Uint8Array[] = []): { reply: Reply; awaitsLogTime: boolean } {
     const request = { spec, slot: slot(at) } as Request;
     return this.world.get((done) =>
-      this.reads.read(request, args, this.clockMs, (reply, undecided) => done({ reply, undecided })),
+      this.reads.read(request, args, this.clockMs, (reply, awaitsLogTime) => done({ reply, awaitsLogTime })),
     );
   }
 

@@ -78,7 +78,7 @@ export class InFlightRequest extends ReplyEntry implements CostedRequest, TimedR
    * An earlier read of the same shard is being retried, and may see a newer state than this read did. This read must
    * therefore be repeated after the earlier one.
    */
-  overtaken = false;
+  mustRepeat = false;
   /** The size of the reply that was dropped. It is defined while the read waits to be repeated. */
   droppedBytes: number | undefined;
   /** The reply must also list the commands that scripts have called (see `Request.traced`). */
@@ -116,7 +116,7 @@ export class InFlightRequest extends ReplyEntry implements CostedRequest, TimedR
   }
 
   get unwanted(): boolean {
-    return this.owner.closed || this.overtaken;
+    return this.owner.closed || this.mustRepeat;
   }
 
   /** Whether the request is a script or an EXEC, which may call other commands, including PUBLISH. */
@@ -157,7 +157,7 @@ export class InFlightRequest extends ReplyEntry implements CostedRequest, TimedR
   /** Must be called before the read is repeated. */
   resume(): void {
     this.droppedBytes = undefined;
-    this.overtaken = false;
+    this.mustRepeat = false;
   }
 
   retried(): void {

@@ -31,7 +31,7 @@ export class ReplyQueue {
   waitingBytes = 0;
   #largeWaitingBytes = 0;
   /**
-   * The number of reads to repeat, because their replies were too large to buffer, or because they are `overtaken`,
+   * The number of reads to repeat, because their replies were too large to buffer, or because they are `mustRepeat`,
    * which means that an earlier read of their shard has to run again first.
    */
   readsToRepeat = 0;
@@ -149,13 +149,13 @@ export class ReplyQueue {
    * repeated.
    */
   dropIfNeeded(request: InFlightRequest): boolean {
-    if (request.overtaken) {
+    if (request.mustRepeat) {
       if (request.reply?.type !== "error") {
         request.drop();
         return true;
       }
       // An error reply contains no data, so it cannot be stale, and the read need not be repeated.
-      request.overtaken = false;
+      request.mustRepeat = false;
       this.readsToRepeat -= 1;
     } else if (this.#isTooLargeToBuffer(request)) {
       this.#repeat(request);
@@ -170,7 +170,7 @@ export class ReplyQueue {
    * replies.
    */
   postpone(request: InFlightRequest, bytes: number): void {
-    if (!request.overtaken) this.#repeat(request);
+    if (!request.mustRepeat) this.#repeat(request);
     request.markPostponed(bytes);
   }
 
@@ -206,10 +206,10 @@ export class ReplyQueue {
    */
   overtake(request: InFlightRequest): void {
     for (let entry = request.next; entry !== undefined; entry = entry.next) {
-      if (!(entry instanceof InFlightRequest) || entry.group !== request.group || entry.overtaken) continue;
+      if (!(entry instanceof InFlightRequest) || entry.group !== request.group || entry.mustRepeat) continue;
       if (entry.reply?.type === "error" || entry.isEscalated) continue;
       assert(!entry.write, "a write waits for the reads before it");
-      entry.overtaken = true;
+      entry.mustRepeat = true;
       // A read whose reply was dropped for its size has been counted already.
       if (entry.droppedBytes === undefined) this.readsToRepeat += 1;
       if (entry.reply === undefined) continue;
@@ -224,8 +224,8 @@ export class ReplyQueue {
    * that shard must be repeated after this read.
    */
   escalate(request: InFlightRequest): void {
-    if (!request.overtaken) return this.overtake(request);
-    request.overtaken = false;
+    if (!request.mustRepeat) return this.overtake(request);
+    request.mustRepeat = false;
     this.readsToRepeat -= 1;
   }
 

@@ -31,7 +31,7 @@ import {
   type LargeReplyLimits,
   ReplyMemory,
 } from "../../../execution/admission/index.ts";
-import { type CommandContext, movedReply, CACHE_MISS, OK, type Reply } from "../../../execution/commands/index.ts";
+import { CACHE_MISS, type CommandContext, movedReply, OK, type Reply } from "../../../execution/commands/index.ts";
 import { MapPages } from "../../../execution/commands/testing/map-pages.ts";
 import { databaseIn, keyIn, keysInMap, nameOf } from "../../../execution/commands/testing/names.ts";
 import { testScripts } from "../../../execution/scripting/testing/scripts.ts";
@@ -159,7 +159,7 @@ export class FakeNode implements NodeApi {
         return version();
       },
       get: (slot, key) => rows.get(nameOf(slot, key)) ?? null,
-      head: (slot, key) => rows.get(nameOf(slot, key)) ?? null,
+      metadata: (slot, key) => rows.get(nameOf(slot, key)) ?? null,
       put: (slot, key, row) => void rows.set(nameOf(slot, key), row),
       exists: (slot, key) => rows.has(nameOf(slot, key)),
       delete: (slot, key) => rows.delete(nameOf(slot, key)),

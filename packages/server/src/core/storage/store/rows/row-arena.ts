@@ -112,11 +112,11 @@ export class RowArena {
     const { kind, expiresAtMs, version, payload } = row;
     const { length, tag, words: keyWordsOf } = key;
     const keyWords = (length + 3) >> 2;
-    const headOnly = flags === Flag.headOnly;
-    const external = !headOnly && payload.length >= this.externalBytesMin;
+    const metadataOnly = flags === Flag.metadataOnly;
+    const external = !metadataOnly && payload.length >= this.externalBytesMin;
     let bodyWords = (Math.max(payload.length, capacityBytes) + 3) >> 2;
     if (external) bodyWords = 1;
-    else if (headOnly) bodyWords = 0;
+    else if (metadataOnly) bodyWords = 0;
     const size = (HEAD_WORDS + keyWords + bodyWords + 1) & ~1;
     const address = this.#allocate(target, size);
     const block = this.#arena.of(address);
@@ -142,7 +142,7 @@ export class RowArena {
       // A payload that has its own buffer is taken over without a copy.
       words[body] = block.external.push(hasOwnBuffer(payload) ? payload : payload.slice()) - 1;
       this.#externalBytes += payload.length;
-    } else if (!headOnly) block.bytes.set(payload, body * 4);
+    } else if (!metadataOnly) block.bytes.set(payload, body * 4);
     if (target === "changes") {
       this.#countActive(size, external ? payload.length : 0);
       this.activeWrites += 1;
@@ -208,7 +208,7 @@ export class RowArena {
     const block = this.#arena.of(address);
     const to = wordOf(address);
     block.words.set(words.subarray(at, at + size), to);
-    block.words[to + At.flags] = ((words[at + At.flags] as number) & ~Flag.external) | Flag.headOnly;
+    block.words[to + At.flags] = ((words[at + At.flags] as number) & ~Flag.external) | Flag.metadataOnly;
     return address;
   }
 

@@ -39,7 +39,9 @@ export const At = {
 } as const;
 
 /** The flags of a row in memory. They are not stored in the engine. */
-export const Flag: Readonly<Record<"dead" | "superseded" | "external" | "headOnly" | "indexed" | "shared", number>> = {
+export const Flag: Readonly<
+  Record<"dead" | "superseded" | "external" | "metadataOnly" | "indexed" | "shared", number>
+> = {
   /** The row was overwritten before a flush froze it, so no flush writes it. */
   dead: 1 << 22,
   /** The row was overwritten or moved after a flush froze it. */
@@ -47,7 +49,7 @@ export const Flag: Readonly<Record<"dead" | "superseded" | "external" | "headOnl
   /** The payload has its own buffer. */
   external: 1 << 24,
   /** The payload is only in the engine, but its length is known. */
-  headOnly: 1 << 25,
+  metadataOnly: 1 << 25,
   /** The expiry index already has this row's expiry, or will have it after the flush in flight. */
   indexed: 1 << 26,
   /** A reply may reference the payload, so it must not be edited in place. */
@@ -123,7 +125,7 @@ export function sizeAt(words: Int32Array, at: number): number {
   const flags = words[at + At.flags] as number;
   let payload = capacityAt(words, at);
   if ((flags & Flag.external) !== 0) payload = 1;
-  else if ((flags & Flag.headOnly) !== 0) payload = 0;
+  else if ((flags & Flag.metadataOnly) !== 0) payload = 0;
   return (payloadAt(words, at) - at + payload + 1) & ~1;
 }
 

@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
 import { KEY_BYTES_MAX, keyspaceId, SLOT_COUNT, slot, utf8Bytes } from "../../../base/index.ts";
-import type { Row, RowHead } from "../types.ts";
+import type { Row, RowMetadata } from "../types.ts";
 import { wordOf } from "./arena.ts";
 import type { KeyIndex } from "./key-index.ts";
 import {
@@ -53,7 +53,7 @@ interface Settings {
   readonly tags?: number;
 }
 
-const sameHead = (one: RowHead | null | undefined, other: RowHead | null | undefined): boolean =>
+const sameHead = (one: RowMetadata | null | undefined, other: RowMetadata | null | undefined): boolean =>
   one === other ||
   (!!one &&
     !!other &&
@@ -180,7 +180,7 @@ class Walk {
     if (address === ABSENT) return check(undefined, expected);
     if (address === COLD || address === UNKNOWN) return this.#ask(world, key);
     if (this.#random(2) === 0) this.rows.countAccess(keyIndex, address);
-    if (!sameHead(this.rows.head(address), expected ?? null)) expect(this.rows.head(address)).toEqual(expected);
+    if (!sameHead(this.rows.metadata(address), expected ?? null)) expect(this.rows.metadata(address)).toEqual(expected);
     const row = this.rows.row(address);
     if (row === undefined) {
       this.#count("head only");

@@ -1,6 +1,6 @@
 import { assert, type KeyspaceId, type Slot } from "../../../base/index.ts";
 import { newRow } from "../row.ts";
-import { NO_ROW, type Row, type RowHead, type RowKind } from "../types.ts";
+import { NO_ROW, type Row, type RowKind, type RowMetadata } from "../types.ts";
 import { Arena, BLOCK_WORDS, type Block, wordOf } from "./arena.ts";
 import { CachePrefetcher } from "./cache-prefetcher.ts";
 import { COLD_FLAGS, HAS_EXPIRY, REMOVED, USED } from "./entry.ts";
@@ -208,7 +208,7 @@ export class Rows {
     const flags = words[at + At.flags] as number;
     const kind = kindIn(flags);
     if (kind === DELETED) return null;
-    if ((flags & Flag.headOnly) !== 0) return undefined;
+    if ((flags & Flag.metadataOnly) !== 0) return undefined;
     return newRow(kind as RowKind, expiryAt(words, at), versionAt(words, at), payloadOf(block, at));
   }
 
@@ -218,10 +218,10 @@ export class Rows {
     const at = wordOf(address);
     const flags = block.words[at + At.flags] as number;
     if (kindIn(flags) === DELETED) return null;
-    return (flags & Flag.headOnly) !== 0 ? undefined : payloadOf(block, at);
+    return (flags & Flag.metadataOnly) !== 0 ? undefined : payloadOf(block, at);
   }
 
-  head(address: number): RowHead | null {
+  metadata(address: number): RowMetadata | null {
     const { words } = this.arena.of(address);
     const at = wordOf(address);
     const kind = kindIn(words[at + At.flags] as number);
@@ -388,9 +388,9 @@ export class Rows {
     if (before > 0) {
       const { words } = this.arena.of(before);
       const flags = words[wordOf(before) + At.flags] as number;
-      if ((flags & Flag.headOnly) === 0 || !withValue || row === null) return false;
+      if ((flags & Flag.metadataOnly) === 0 || !withValue || row === null) return false;
     }
-    const headOnly = !withValue && row !== null && row.payload.length > this.#headValueBytesMax;
+    const metadataOnly = !withValue && row !== null && row.payload.length > this.#headValueBytesMax;
     const { table } = keyIndex;
     // The cold entry may belong to another key with the same hash, so an absence gets its own entry.
     const entry = this.#found < 0 || (before === COLD && row === null) ? -1 : this.#found;
@@ -400,7 +400,7 @@ export class Rows {
       keyIndex.number,
       slot,
       row ?? DELETED_ROW,
-      headOnly ? Flag.headOnly : 0,
+      metadataOnly ? Flag.metadataOnly : 0,
     );
     if (before > 0) this.arena.forget(before);
     const at = entry < 0 ? table.add(slot, this.key.tag) : entry;
