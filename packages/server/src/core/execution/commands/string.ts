@@ -27,7 +27,7 @@ import {
 /**
  * A handler returns CACHE_MISS, without changing anything, if a lookup returns undefined because the key's row (its
  * record in the storage engine) is not in memory. The handler runs again when the row has been fetched. `context.get`
- * and `context.head` return null for a key that does not exist. `context.head` reads only the row's metadata.
+ * and `context.metadata` return null for a key that does not exist. `context.metadata` does not read the value.
  */
 type HandlerResult = Reply | typeof CACHE_MISS;
 

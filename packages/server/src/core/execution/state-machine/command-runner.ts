@@ -8,7 +8,10 @@ import { Level1Check } from "./level-1/check.ts";
 import { TransactionSlicer } from "./sliced-transaction.ts";
 
 const MANY_ARGUMENTS = 1_024;
-/** The work that each argument of a very long command is expected to cause. It does not count against its limits. */
+/**
+ * The work, measured in bytes, that each argument of a very long command is expected to cause. This work does not count
+ * against the command's limits.
+ */
 const ARGUMENT_WORK_BYTES = 4_096;
 
 export type RunnableSpec = CommandSpec & Required<Pick<CommandSpec, "run">>;

@@ -52,8 +52,8 @@ import { type LockCheck } from "./two-phase/held-batch.ts";
 import { isStillReferenced, valuesIn } from "./value-references.ts";
 
 /**
- * A command fetches at most this many rows of unknown size with their values, which together could otherwise exceed its
- * limit. For further rows it first fetches only the metadata (`RowMetadata`), which includes the value's length.
+ * A command fetches the values of at most this many rows of unknown size, because more could exceed its limit on value
+ * bytes. For further rows, the command first fetches only `RowMetadata`, which includes the value's length.
  */
 const COMMAND_WHOLE_ROWS: number = COMMAND_VALUES_BYTES_MAX / VALUE_BYTES_MAX;
 
@@ -84,7 +84,7 @@ export class RowContext extends CommandBudget implements CommandContext, PageBud
   expiredRemoved = 0;
   /** The rows that the command needs and that are not in memory. */
   missing: RowNeed[] = [];
-  /** For commands such as KEYS: all keys of a database, by the database's number in the store. */
+  /** Maps a database's number in the store to all keys of that database, for commands such as KEYS. */
   readonly keyLists: Map<number, readonly FoundKey[]> = new Map();
   /** Set to a database's number in the store if the command needs all of its keys and `keyLists` lacks them. */
   keysNeeded: number | undefined;
@@ -115,7 +115,7 @@ export class RowContext extends CommandBudget implements CommandContext, PageBud
   #lastSlot: Slot = 0 as Slot;
   #last: Row | null | undefined = undefined;
   #lastAddress = 0;
-  /** During `change`: the ids (see `valuesIn`) of the values that the new rows refer to. Their pages must stay. */
+  /** While `change` runs, this holds the value ids in the new rows. The pages of those values must not be freed. */
   #retainedIds: ReadonlySet<string> | undefined;
 
   constructor(
@@ -327,8 +327,8 @@ export class RowContext extends CommandBudget implements CommandContext, PageBud
   }
 
   /**
-   * Call before a change. Rows from `install` invalidate no client caches: they were reported in the prepare phase of
-   * their two-phase commit, or are unchanged copies from a slot migration.
+   * Reports a change that is about to happen. Rows from `install` invalidate no client caches: either the prepare phase
+   * of their two-phase commit has reported them, or they are unchanged copies from a slot migration.
    */
   #report(slot: Slot, key: Uint8Array, exists: boolean): void {
     this.events?.changing(slot, key, exists);
@@ -356,11 +356,11 @@ export class RowContext extends CommandBudget implements CommandContext, PageBud
     // A row without an expiry time has neither pages nor fields with a TTL, so its value need not be read.
     const beforeMs =
       oldExpiresAtMs > 0 ? this.#releaseOldValue(slot, key, id === 0 ? undefined : row.payload, before) : 0;
-    // A copied collection has an id even without pages, so reserve the id. Format level 2 has a bug and reuses it.
+    // Reserve the value id, because a copied collection has one even without pages. Format level 2 wrongly reuses it.
     if (id !== 0 && this.level >= LEVEL_3) this.pages.consumeId(id);
     if (beforeMs !== nextExpiryMs) this.#setFieldExpiry(slot, key, beforeMs, nextExpiryMs);
-    // The in-memory index of all keys flags those with a TTL, and only their rows are read before a SET or DEL. A value
-    // with pages or field TTLs needs that read for its cleanup, so it gets the sentinel expiry time NEVER_MS.
+    // SET and DEL read the old row only if the in-memory key index says that the key has a TTL. They also need the old
+    // row to free pages and field TTLs, so a value that has either gets the placeholder expiry time NEVER_MS.
     const needsReadBeforeReplace = row.expiresAtMs === 0 && (id !== 0 || nextExpiryMs !== 0);
     this.#keyspace.put(slot, key, needsReadBeforeReplace ? withExpiry(row, NEVER_MS) : row);
     this.history?.stored(slot, key);
@@ -386,8 +386,8 @@ export class RowContext extends CommandBudget implements CommandContext, PageBud
   }
 
   /**
-   * Frees the pages of the key's present value, unless the value lives on in the head row `next` or under another key.
-   * Returns the time at which its next hash field would have expired.
+   * Frees the pages of the key's present value, unless the new head row `next` or another key still refers to them.
+   * Returns the earliest expiry time among the old value's hash fields, or 0 if there is none.
    */
   #releaseOldValue(slot: Slot, key: Uint8Array, next: Uint8Array | undefined, before?: Row | null): number {
     if ((before?.kind ?? this.#keyspace.kindOf(slot, key)) === RowKind.string) return 0;

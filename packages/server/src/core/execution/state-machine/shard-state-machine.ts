@@ -111,8 +111,10 @@ function featuresOf(state: CommandState, limits: ShardLimits): Features {
 }
 
 /**
- * The state machine of a shard. This class is the apply loop: it hands each command of a Raft entry to `CommandRunner`
- * if it is a client's command, and otherwise to a feature (a replicated module, such as expiry or sessions).
+ * The state machine of a shard. This class is the apply loop, which runs the commands of a Raft entry one by one. A
+ * client's command goes to `CommandRunner`. An internal command goes to a *feature*, which is a module of the state
+ * machine, such as expiry or sessions. A feature may also have a *guard*, which sees each command first and may reply
+ * in its place.
  *
  * Commands work on rows (the storage engine's records) in the replica's `Keyspace`. A command that needs a row that is
  * not in memory returns CACHE_MISS without effect, and runs again when the row has been fetched.
@@ -133,7 +135,7 @@ export class ShardStateMachine implements StateMachine {
   /** The entry that has been partly applied. */
   #open: Index = NO_ENTRY;
   #hasNextCommand = false;
-  /** Set while the next command has been aborted for missing rows. */
+  /** Set from the time that a cache miss aborts the next command until that command completes. */
   #restarts: Restarts | undefined;
 
   /**
@@ -267,7 +269,8 @@ export class ShardStateMachine implements StateMachine {
     context.reports.isProposer = replies !== undefined;
     this.#runner.transactions.pause = pause;
     const nowMs = Math.max(applied.logTimeMs, this.#decoder.logTimeMs);
-    // Reads use the same context between time slices, so the context is set up again each time the entry continues.
+    // Applying an entry can pause, and reads use the same context during the pause. The context is therefore set up
+    // again each time the entry continues.
     context.setClock(nowMs, nowMs);
     context.level = this.level;
     if (context.level === LEVEL_1) {

@@ -18,9 +18,9 @@ export const ENTRY_BYTES_TARGET: number = 256 * KIB;
 const ENTRY_COMMANDS_MAX = 4_096;
 
 /**
- * Fails a write that has had no effect. A forwarded write goes back to its sender instead. After a reply, the sender
- * would consider the write's sequence number used, although the state machine has never seen it, and the session would
- * have a gap.
+ * Fails a write that has had no effect. A forwarded write goes back to its sender instead. The sender numbers its
+ * writes, and would take a reply to mean that this write's sequence number has been used. The state machine has never
+ * seen that number, so the sender's later writes would follow a gap.
  */
 export function rejectUnproposed(request: Request, reply: Reply): void {
   if (request.returnToSender !== undefined) request.returnToSender();
@@ -220,8 +220,8 @@ export class BatchBuilder {
   }
 
   /**
-   * Removes and returns the batches that have a request from before `arrivedBeforeMs`, including their younger
-   * requests.
+   * Removes and returns each batch whose oldest request arrived before `arrivedBeforeMs`. The batch's newer requests
+   * are removed with it.
    */
   takeOlder(arrivedBeforeMs: number): EntryBatch[] {
     const older: EntryBatch[] = [];

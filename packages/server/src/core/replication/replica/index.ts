@@ -8,14 +8,14 @@
  *   INDETERMINATE and is never retried.
  * - A linearizable read is served only when the replica has applied all entries up to the *read index*, which is the
  *   leader's commit index at some moment after the read arrived.
- * - Before it serves such a read, the leader proves that no newer leader had replied to a client when the read arrived.
- *   Any one of three proofs is enough. The first is a ReadIndex round. The second is that the follower that forwarded
- *   the read was still in the leader's term, and the two form a quorum (`confirmsLeader`). The third is a valid
- *   `ReadLease`.
+ * - Before it serves such a read, the leader proves that no newer leader had replied to any client before the read
+ *   arrived. Any one of three proofs is enough. The first is a ReadIndex round. The second applies to a read that a
+ *   follower has forwarded: the follower was still in the leader's term, and the follower and the leader together form
+ *   a quorum (`confirmsLeader`). The third is a valid `ReadLease`.
  * - The writes of one connection keep their order: nothing is proposed while the outcome of a batch (the writes of one
  *   entry) from an older term is unknown.
- * - An expensive read waits for admission control after its ReadIndex round. The wait can only make the data that it
- *   reads newer, so the read stays linearizable.
+ * - An expensive read waits for admission control after its ReadIndex round. After the wait, the read can only see
+ *   newer data, so the read stays linearizable.
  * - Entries are applied in order, command by command. A command runs when the rows (the storage engine's records) that
  *   it needs are in memory.
  * - Once the Raft core (the consensus algorithm, without I/O) has accepted a snapshot, no entry that the snapshot

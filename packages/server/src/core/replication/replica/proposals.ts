@@ -50,10 +50,11 @@ export class Proposals {
   readonly #costMax: number;
 
   /**
-   * `lengthNow` returns the length that a key's value has in the applied state. To estimate the cost of a new write,
-   * `LengthsInFlight` adds the most that this replica's unapplied batches can append to the value. The sum is an upper
-   * bound only if no unapplied entry comes from another leader, so `lengthNow` must return undefined where that
-   * matters. Only tests override the limits.
+   * `lengthNow` returns the length that a key's value has in the applied state. The cost estimate of a new write needs
+   * an upper bound on that length, so `LengthsInFlight` adds the bytes that this replica's unapplied batches can
+   * append. Unapplied entries of an earlier leader are not counted. While such entries may exist, `lengthNow` must
+   * return undefined if the shard relies on the bound, which only a shard at format level 1 does. Only tests override
+   * the limits.
    */
   constructor(
     lengthNow: LengthNow,
@@ -180,9 +181,10 @@ export class Proposals {
    * Matches a committed entry against the outstanding batches. Returns the entry's batch if this replica proposed it,
    * and the writes that can no longer be committed.
    *
-   * A batch is lost if an entry of another term has its index. It is also lost if an entry of a later term comes before
-   * it, because terms never decrease along the log. Waiting for the batch's own index could take for ever: a new leader
-   * proposes nothing until its batches of older terms are resolved.
+   * A batch is lost if an entry of another term is committed at the batch's index. A batch is also lost if an entry of
+   * a later term is committed at a lower index, because terms never decrease along the log. Without this second rule,
+   * the replica could wait forever for the batch's own index: a new leader proposes nothing until its batches of older
+   * terms are resolved.
    */
   matchCommitted(entry: Entry): { readonly own: EntryBatch | undefined; readonly lost: readonly Rerouted[] } {
     const lost: Rerouted[] = [];
@@ -215,8 +217,8 @@ export class Proposals {
   }
 
   /**
-   * Stops counting a batch that has been applied or lost as possible growth of values. Large writes bypass the builder,
-   * so they were never counted.
+   * The batch has been applied or lost, so `LengthsInFlight` stops counting the bytes that the batch could add to
+   * values. Large writes bypass the builder, so they were never counted.
    */
   #settle(batch: EntryBatch): void {
     if (batch.largeWrite === undefined) this.#lengths.settled(batch.cumulativeBytes);

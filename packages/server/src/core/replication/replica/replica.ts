@@ -60,7 +60,7 @@ export class Replica implements ReplicaView, StateEvents {
    * configuration.
    */
   configurations = 0;
-  /** When the leader's node last listed this group among those that it leads. */
+  /** The last time that the leader's node reported that it leads this group. */
   leaderHeardMs: number = Number.NEGATIVE_INFINITY;
   /** When this replica last lost its leadership. */
   steppedDownMs: number = Number.NEGATIVE_INFINITY;
@@ -193,15 +193,16 @@ export class Replica implements ReplicaView, StateEvents {
     this.#state.tickJobs(nowMs);
     this.lease.tick(this.requests);
     this.requests.tick(nowMs, graceMs);
-    // Wake up in case the memtable was full. The flush that made room wakes only the replicas whose rows it wrote.
+    // This replica may be waiting for room in the memtable. A flush wakes only the replicas whose rows it wrote, so
+    // every replica with pending work also wakes on each tick.
     if (!this.requests.isIdle || this.#state.applier.length > 0) this.wake();
   }
 
   // --- The Raft core
 
   /**
-   * Proposes a configuration change, without reporting the outcome. It is ignored while another proposal of a change is
-   * pending, which happens when delayed requests of the membership controller arrive together.
+   * Proposes a configuration change, without reporting the outcome. The call is ignored while an earlier change is
+   * still pending in the Raft core. That happens when several delayed requests for membership changes arrive together.
    */
   reconfigure(change: Uint8Array): void {
     if (this.#changeProposalId !== undefined) return;
@@ -329,9 +330,9 @@ export class Replica implements ReplicaView, StateEvents {
   }
 
   /**
-   * Stops a vote-only replica because the WAL has no more room for its entries. Nothing else on this node holds them,
-   * so the replica must stop acknowledging entries. After a restart it finds a gap at the start of its log, and stops
-   * again.
+   * Stops a vote-only replica because the WAL has no more room for its entries. On this node only the WAL holds those
+   * entries, so the replica must stop acknowledging entries. After a restart the replica finds a gap at the start of
+   * its log, and stops again.
    */
   stopVoting(): void {
     const { applied, corruption } = this;

@@ -26,8 +26,8 @@ const NO_ROOM: Reply = { type: "error", kind: "CLUSTERDOWN", text: "The shard's 
 const TOO_MANY: Reply = { type: "error", kind: "CLUSTERDOWN", text: "Too many requests wait for the shard" };
 
 /**
- * The reason in the error for a write that needs a higher format level (the version of the formats that nodes store and
- * send), if nothing is known to prevent the upgrade to that level.
+ * A write fails if it needs a higher format level (the version of the formats that nodes store and send) than its shard
+ * has. The error gives this reason if nothing is known to prevent the upgrade to that level.
  */
 const NOT_YET = "the newest level is not in force yet";
 
@@ -56,7 +56,7 @@ type Kind = "forwarded" | "staleRead" | "write" | "nextWrite" | "unordered";
  * - `local`: to the local replica, which is the leader.
  * - `localStale`: to the local replica, without a ReadIndex round.
  * - `remote`: to the leader's node, by MOVED or by forwarding.
- * - `session`: into this node's session with the shard, whichever node leads.
+ * - `session`: to the leader as the next write of this node's session with the shard, whichever node leads.
  * - `return`: back to the node that forwarded it.
  * - `fail`: nowhere, with CLUSTERDOWN.
  * - `wait`: into the router's queue.
@@ -76,8 +76,8 @@ const ROUTES: Readonly<Record<Kind, Readonly<Record<ReplicaRole, Route>>>> = {
 /**
  * Routes each request: to the local replica if it leads, to the leader's node, or back to a client that wants
  * redirections. Requests without a route wait in order. After LEADERLESS_HOLD_MS they fail with CLUSTERDOWN, which
- * promises that they had no effect. Cross-shard requests have a longer timeout while they wait for room in the queue of
- * the coordinator, the node that runs them.
+ * promises that they had no effect. Cross-shard requests run on one node, the coordinator. They have a longer timeout
+ * while they wait for room in the coordinator's queue.
  */
 export class Router {
   readonly #dependencies: RoutingDependencies;
@@ -115,7 +115,8 @@ export class Router {
 
   /**
    * Routes a forwarded write that this node has sent to itself, because it has become the leader. The write bypasses
-   * the queue, whose requests may be waiting for its reply. The session's sequence numbers keep it in order.
+   * the queue, because the queued requests may be waiting for this write to complete. The session's sequence numbers
+   * keep the write in order.
    */
   routeOwn(group: GroupId, request: Request, args: readonly Uint8Array[]): void {
     if (!this.#dispatch(group, request, args, this.#arrivals.nowMs())) request.returnToSender?.();
@@ -240,7 +241,7 @@ export class Router {
     if (request.returnToSender !== undefined) return "forwarded";
     if (!request.spec.flags.includes("write"))
       return request.stale && this.#ownsKeys(group) ? "staleRead" : "unordered";
-    // A client that follows redirections, or has its own session, keeps the order itself where it matters.
+    // A client that follows redirections, or has its own session, is responsible for the order of its writes.
     const isRedirected = request.redirect && this.#ownsKeys(group);
     if (isRedirected || request.origin !== undefined || isFromCoordinator(request.spec.opcode)) return "unordered";
     if (!this.#out.busy(group)) return "write";
@@ -298,8 +299,6 @@ export class Router {
       request.complete(movedReply(request.slot, map.current.nodes.get(node)?.addresses));
       return true;
     }
-    // "Batch" means the coordinator's batch of cross-shard requests here, not a Raft entry. Every message from the
-    // coordinator to a shard counts as a batch message.
     const isCoordinatorMessage = isFromCoordinator(request.spec.opcode);
     if (this.#out.full && !isCoordinatorMessage) return false;
     // How a client's session is encoded depends on the leader's version.

@@ -44,14 +44,15 @@ import { ExecRequest, Transactions, WatchRequest } from "./transactions/index.ts
 export const CONNECTION_INFLIGHT_MAX = 1_024;
 /**
  * The maximum number of commands in flight on all connections together, which is as many as the node may forward. A
- * connection may always start one command. It may start more only while it has fewer in flight than are still free
- * under this limit. This keeps a few busy clients from starving the others.
+ * connection may always start one command. A connection may start another only while its own number of commands in
+ * flight is below the unused part of this limit. This keeps a few busy clients from starving the others.
  */
 export const CONNECTIONS_INFLIGHT_MAX = 8_192;
 
 /**
- * The number of arguments before the wrapped command: SHERD.ONCE, the session, the sequence number and `ackedBelow`,
- * the sequence number below which the client has received all replies.
+ * SHERD.ONCE wraps a command so that its retries are deduplicated. This many arguments precede the wrapped command: the
+ * name SHERD.ONCE, the session id, the sequence number and `ackedBelow`. The client has received the replies for all
+ * sequence numbers below `ackedBelow`.
  */
 const ONCE_ARGS = 4;
 
@@ -128,9 +129,9 @@ export class CommandIntake {
   }
 
   /**
-   * Whether another command may start, given the limits on commands in flight and on unread replies. Nothing starts
-   * while a request that a shard has escalated (handed back without running it) still has to be sent to the cross-shard
-   * coordinator (see `RequestSender`).
+   * Whether another command may start, given the limits on commands in flight and on unread replies. A shard may also
+   * *escalate* a request, that is, hand it back unexecuted. No command starts until that request has been sent to the
+   * cross-shard coordinator (see `RequestSender`).
    */
   get mayStart(): boolean {
     if (this.#deferred !== undefined || this.#isSelecting() || this.#sender.hasEscalated) return false;
@@ -301,8 +302,8 @@ export class CommandIntake {
     this.#held = undefined;
     const refusal = this.#refusalSince(held);
     if (refusal !== undefined) {
-      // A rejected WATCH must be cancelled. It will never read its keys' versions, and a later EXEC would wait for them
-      // for ever.
+      // A rejected WATCH must be cancelled. The WATCH will never read its keys' versions, and a later EXEC would wait
+      // for those versions forever.
       if (held instanceof WatchRequest) held.cancel();
       return this.#reject(held.spec, held.args, refusal);
     }

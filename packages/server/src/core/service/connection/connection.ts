@@ -83,7 +83,7 @@ export class Connection extends Client implements ScheduledWork {
     this.#schedule();
   }
 
-  /** The id under which admission control, which shares the node's time among clients, tracks this client's work. */
+  /** This client's id in admission control, which shares the node's time fairly among clients. */
   get client(): number {
     return this.id;
   }
@@ -192,15 +192,16 @@ export class Connection extends Client implements ScheduledWork {
     this.#schedule();
   }
 
-  /** The shard has escalated the request: it has not run the request, which must go to the cross-shard coordinator. */
+  /** The shard has escalated the request, that is, handed it back unexecuted for the cross-shard coordinator to run. */
   override onEscalated(request: InFlightRequest): void {
     this.#sender.onEscalated(request);
     this.#scheduleIteration();
   }
 
   override onRetried(request: InFlightRequest): void {
-    // The later reads of a retried read must be repeated. If this read is itself marked for repetition (`mustRepeat`),
-    // there is nothing to do: the later reads were marked together with it, and no command has started since.
+    // A retried read may see newer data than the reads of the same shard that were sent after it, so those later reads
+    // must be repeated. If this read is itself marked for repetition (`mustRepeat`), there is nothing to do: the later
+    // reads were marked together with it, and no command has started since.
     if (this.closed || request.write || request.mustRepeat) return;
     this.replies.overtake(request);
     this.#schedule();
@@ -223,7 +224,8 @@ export class Connection extends Client implements ScheduledWork {
       this.#regulateInput();
       return;
     }
-    // Reset a stall that has ended, so that its duration is not added to a stall that may begin below.
+    // If the client is no longer stalled (see `#isStalled`), record that now. The commands below may stall the client
+    // again, and the two stalls must not be timed as one.
     if (!this.#isStalled()) this.backlog.setStalled(false);
     this.#running = true;
     let more = true;
@@ -275,7 +277,8 @@ export class Connection extends Client implements ScheduledWork {
   /**
    * A client is stalled if it waits for something outside the node's control: it does not read its replies, or it is in
    * a blocking command. The socket of a blocked client must still be read to notice a disconnect, so that the element
-   * it waits for goes to another client. CLIENT PAUSE is not a stall, because it ends at a known time.
+   * that the client was waiting for goes to another client. CLIENT PAUSE is not a stall, because it ends at a known
+   * time.
    */
   #isStalled(): boolean {
     return this.replies.isBackedUp || this.blockedBy !== undefined;
@@ -297,7 +300,10 @@ export class Connection extends Client implements ScheduledWork {
     this.#shared.schedule(this);
   }
 
-  /** Like `#schedule`, for callers that may run outside an iteration or at its end. */
+  /**
+   * Like `#schedule`, but also requests an event-loop iteration. The caller may be running between two iterations, or
+   * at the end of one.
+   */
   #scheduleIteration(): void {
     this.#schedule();
     this.#shared.node.requestIteration();

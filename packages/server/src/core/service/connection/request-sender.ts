@@ -11,13 +11,15 @@ import { COORDINATOR, EscalatedRequests, type InFlightRequest, type ShardOrder }
 import type { Client, SharedState } from "./state/index.ts";
 
 /**
- * Sends one client's requests when their order and admission control allow it. A request goes to the shard that owns
- * its keys, or to the coordinator, which runs the requests whose keys are in several shards.
+ * Sends one client's requests, each as soon as the ordering rules and admission control allow it to start. A request
+ * goes to the shard that owns its keys, or to the coordinator, which runs the requests whose keys are in several
+ * shards.
  *
- * A shard *escalates* a request, without running it, if one of its keys is locked by a cross-shard request or belongs
- * to another shard. The client does not see this: the node sends the request again, to the coordinator. Later pipelined
- * writes must not overtake an escalated write, so the connection gives its writes a common pipeline id. Once a shard
- * has escalated one write with that id, it escalates the later ones too (see `PipelineOrderFeature`).
+ * A shard *escalates* a request, that is, hands it back unexecuted, if one of the request's keys is locked by a
+ * cross-shard request or belongs to another shard. The client does not see this: the node sends the request again, to
+ * the coordinator. Later pipelined writes must not overtake an escalated write, so the connection gives its writes a
+ * common pipeline id. Once a shard has escalated one write with that id, it escalates the later ones too (see
+ * `PipelineOrderFeature`).
  *
  * This class also repeats reads whose replies were dropped.
  */
@@ -60,8 +62,8 @@ export class RequestSender {
     if (request.write && !this.#dispatcher.admitWrite(request, client)) return false;
     // A script may use keys of other shards, and is then escalated and run later by the coordinator. To keep later
     // commands from overtaking it, such a script is exclusive: requests to other shards wait until it has completed.
-    // This is not needed if the client numbers its writes in its own session (`origin`), because such a client is
-    // responsible for their order.
+    // The exception is a client that gives its writes sequence numbers in its own session (`origin`), because such a
+    // client is responsible for the order of its writes.
     if (request.script !== NO_SCRIPT && request.origin === undefined) {
       request.isExclusive = this.#dispatcher.mayLeaveShard(request.script);
     }
@@ -88,8 +90,8 @@ export class RequestSender {
   }
 
   /**
-   * Looks up the request's shard again after slots have moved. Returns false while other requests are in flight,
-   * because a slot's former shard may still escalate one of them, and this request must not overtake that one.
+   * Looks up the request's shard again after slots have moved. Returns false while earlier requests are in flight. The
+   * shard that used to own a slot may still escalate an earlier request, which this request must not overtake.
    */
   #followMove(request: InFlightRequest): boolean {
     if (!this.#order.isIdle) return false;

@@ -84,8 +84,8 @@ export class Dispatcher {
   }
 
   /**
-   * Returns the `shardOf` argument for a client's commands. It is undefined for a client that follows redirects,
-   * because Redis Cluster requires the keys of a command to share one slot.
+   * Returns the function that maps a slot to its shard, with which a client's commands are validated. Returns undefined
+   * for a client that follows redirects, because Redis Cluster requires the keys of a command to share one slot.
    */
   shardLookupFor({ redirect }: KeyScope): ShardOf | undefined {
     return redirect ? undefined : this.#shardOf;
@@ -97,9 +97,9 @@ export class Dispatcher {
   }
 
   /**
-   * Validates a command that runs on shards (one with an opcode), and returns the slot to send it to, `Coordinated`,
-   * `USE_HANDLER`, or an error reply. Unless `mayBlock` is set, a blocking command is sent once and replies
-   * immediately.
+   * Validates a command that runs on shards rather than on the receiving node, and returns the slot to send it to,
+   * `Coordinated`, `USE_HANDLER`, or an error reply. Unless `mayBlock` is set, a blocking command is sent once and
+   * replies immediately.
    */
   route(
     spec: CommandSpec,

@@ -2,18 +2,18 @@ import { mark, u16At, u32At } from "../../base/index.ts";
 import { allocatePage } from "./page-allocator.ts";
 
 /**
- * The layout of a B+tree page. Each entry has a fixed-size *key*, a variable-size *suffix*, and a *value*. The suffix is
- * the rest of the sort key: entries are ordered by key and then by suffix. In a Redis hash, the key is a hash code of the
- * field's name and the suffix is the name. In a sorted set, the key is the score and the suffix is the member.
+ * The layout of a B+tree page. Each entry has a fixed-size *key*, a variable-size *suffix*, and a *value*. The suffix
+ * is the rest of the sort key: entries are ordered by key and then by suffix. In a Redis hash, the key is a hash code
+ * of the field's name and the suffix is the name. In a sorted set, the key is the score and the suffix is the member.
  *
  * The page is a slotted page: an array of fixed-size slots (unrelated to hash slots) points to variable-size bodies. An
- * entry that is too large for the page has the second form of body, and continues in overflow pages. Integers are
- * little-endian (docs/formats/values.md):
+ * entry that is too large for the page continues in overflow pages, and its body has the layout that is marked "or"
+ * below. Integers are little-endian (docs/formats/values.md):
  *
  *   page   u8 height (0: leaf) | u8 key length | u16 number of entries | slots | bodies
  *   slot   key | u16 offset of the body | in inner pages: u32 child, u32 number of elements in the subtree
  *   body   u16 suffix length | suffix | value
- *   or     u8 inline suffix length | u8 the LONG flag, and log2 of the size of the overflow pages if there are several |
+ *   or     u8 inline suffix length | u8 the LONG flag, and log2 of the overflow page size if there are several |
  *          u32 suffix length | u32 value length | u32 first overflow page |
  *          inline part of the suffix | first bytes of the value
  *
@@ -28,7 +28,7 @@ const INLINE = 0xff;
 const LONG_HEADER_BYTES = 14;
 /** The length of the inline prefix of a long suffix. It is nearly always enough to decide a comparison. */
 export const LONG_SUFFIX_BYTES = 64;
-/** An entry that is larger than the maximum page size divided by this number gets an overflow page. */
+/** An entry gets an overflow page if it is larger than 1 / OVERFLOW_DIVISOR of the maximum page size. */
 const OVERFLOW_DIVISOR = 4;
 
 export function putU16(page: Uint8Array, at: number, value: number): void {
@@ -109,8 +109,8 @@ export function emptyPage(height: number, keyBytes: number): Uint8Array {
 }
 
 /**
- * An entry to insert into a page. `child` (a page number) and `subtreeCount` (the number of elements in that child's subtree)
- * apply to inner pages only.
+ * An entry to insert into a page. `child` (a page number) and `subtreeCount` (the number of elements in that child's
+ * subtree) apply to inner pages only.
  */
 export interface NewEntry {
   readonly key: Uint8Array;
@@ -119,7 +119,10 @@ export interface NewEntry {
   readonly subtreeCount: number;
 }
 
-/** Returns a copy of the page in which `removed` entries from `at` are replaced by `entry`, if one is given. */
+/**
+ * Returns a copy of the page in which `removed` entries are deleted at index `at`, and `entry`, if given, is inserted
+ * there.
+ */
 export function splice(page: Uint8Array, at: number, removed: number, entry: NewEntry | undefined): Uint8Array {
   const slotBytes = slotBytesOf(page);
   const bodies = bodiesAt(page);

@@ -61,8 +61,8 @@ import {
 import { type BatchWriter, WriteQueue } from "./write-queue.ts";
 
 /**
- * How many small rows (records, such as a key with its value) one event-loop iteration may move within the cache or
- * evict from it, in addition to an allowance for newly written rows. Large rows count as several.
+ * Limits the eviction work of one event-loop iteration. One step evicts a small row (a record, such as a key with its
+ * value) or moves it within the cache. A large row takes several steps. Newly written rows raise the limit.
  */
 export const EVICT_STEPS_PER_ITERATION = 2_000;
 
@@ -74,7 +74,7 @@ export const EVICT_STEPS_PER_ITERATION = 2_000;
  * fetched, so the time to open does not depend on their number.
  *
  * Stops the node (`Env.fatal`) with SHERD_DATA_FORMAT if the store has another format, and with SHERD_STORE_DAMAGED if
- * write batches that were durable or the store's own rows are missing or corrupt.
+ * data is missing or corrupt: either a write batch that was durable, or the store's own metadata.
  */
 export function openStore(env: Env, engine: Engine, options: StoreOptions, ready: (store: Store) => void): void {
   const codec = new RowCodec(env);
@@ -246,8 +246,8 @@ class NodeStore implements Store {
   }
 
   /**
-   * Attaches a database other than 0 to its keyspace, which must be among `primaries`, the keyspaces that were opened
-   * from the records of database 0.
+   * Attaches a Redis database other than 0 to its replica's keyspace. Each keyspace is opened with its database 0
+   * first, and must already be in `primaries`.
    */
   #addDatabase({ keyspace, group, replica, database }: KeyspaceRecord, primaries: readonly MemoryKeyspace[]): void {
     const primary = primaries.find((other) => other.group === group && other.replica === replica);
@@ -257,7 +257,7 @@ class NodeStore implements Store {
     this.#env.fatal(new SherdError("SHERD_STORE_DAMAGED", detail));
   }
 
-  /** Writes the format row of a new store, and marks partial snapshots that cannot be resumed as garbage. */
+  /** Writes the format version of a new store, and marks partial snapshots that cannot be resumed as garbage. */
   #recordOpening(found: StoreState, abandoned: readonly KeyspaceRecord[], ready: () => void): void {
     if (found.used && abandoned.length === 0) return ready();
     this.#writes.addSmall(
@@ -438,7 +438,7 @@ class NodeStore implements Store {
     });
   }
 
-  /** Creates a keyspace with a new id. The caller must write its record before any of its rows. */
+  /** Creates a keyspace with a new id. The caller must write the keyspace's `KeyspaceRecord` before any rows. */
   #newKeyspace(group: GroupId, replica: ReplicaId, state: "live" | "staged"): MemoryKeyspace {
     const keyspace = this.#memoryKeyspace(this.#newId(), "none", group, replica);
     keyspace.lifecycle.state = state;

@@ -54,9 +54,9 @@ export const LOG_RETAINED_BYTES_MAX: number = 256 * MIB;
  */
 const LOG_PINNED_BYTES_MAX = 1024 * MIB;
 /**
- * The WAL may grow by this much more for a replica whose stored data is corrupt, because on this node only the WAL has
- * the entries that such a replica acknowledges. Beyond this the replica stops, so that the node's other replicas keep
- * their disk space.
+ * A replica whose stored data is corrupt still acknowledges entries, and on this node only the WAL holds those entries.
+ * The WAL may grow by this much more to keep them. Beyond this limit the replica stops, so that the node's other
+ * replicas keep their disk space.
  */
 const LOG_KEPT_BYTES_MAX = 1024 * MIB;
 /**
@@ -76,8 +76,8 @@ const LOG_QUIET_SEGMENT_SHARE = 1 / 64;
 /**
  * To free an old segment, the WAL *rewrites* a Raft group: it copies the entries that the group still needs to the end
  * of the WAL. This is the most bytes that one rewrite may copy. If a group needs more, the store is flushed first,
- * which releases the applied entries. A flush cannot release uncommitted entries, so the limit is large enough for all
- * of those. It is also small enough for one frame.
+ * which releases the applied entries. A flush cannot release uncommitted entries, so the limit must cover all
+ * uncommitted entries of a group. The limit is also small enough for a rewrite to fit in one frame.
  */
 const LOG_REWRITE_BYTES_MAX = GROUP_UNCOMMITTED_BYTES_MAX + ENTRY_BYTES_MAX;
 
@@ -361,7 +361,8 @@ class WriteAheadLog implements Log {
     if (this.#writeStarted) return;
     const frame = this.#writing;
     const segment = this.#segments.get(frame.sequence);
-    // An `end` frame promises that the next segment exists, so it must wait for that segment.
+    // An `end` frame closes a segment and tells recovery that the next segment exists. The frame must therefore wait
+    // until that segment has been prepared.
     const missing = segment === undefined || (frame.kind === FrameKind.end && !this.#segments.get(frame.sequence + 1));
     this.#segments.prepare(missing ? frame.sequence + 1 : this.#frames.sequence + 1);
     if (missing) return;

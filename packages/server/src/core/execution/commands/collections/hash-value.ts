@@ -223,7 +223,7 @@ export class Hash extends Collection {
     expiries.seek(expiryKey(this.context.nowMs + 1), EMPTY_BYTES);
     const expired = expiries.rank();
     // `isUnexpired` is called for its side effect: if the field has expired only by the leader's clock, the reply is
-    // held back until log time has passed that expiry.
+    // held back until log time (the highest leader timestamp in the applied entries) has passed that expiry.
     if (expired > 0 && expiries.seekAt(expired - 1)) this.context.isUnexpired(expiryAt(expiries.key, 0));
     return expiries.seekAt(expired) ? expiryAt(expiries.key, 0) : 0;
   }

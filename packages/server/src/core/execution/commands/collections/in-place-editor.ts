@@ -4,8 +4,9 @@ import type { CommandContext } from "../types.ts";
 import { CollectionReader } from "./collection-reader.ts";
 
 /**
- * The fast path for writes to a collection. It inserts, removes or updates one element in place, provided that no page
- * has to split or merge. Most commands need nothing more, and so avoid building a `Collection`.
+ * The fast path for writes to a collection. A collection (a hash, for example) is stored in one or more B+trees. This
+ * class inserts, removes or updates one element in place, provided that no page has to split or merge. Most commands
+ * need nothing more, and so avoid building a `Collection`.
  *
  * When an edit is not possible, the method says so before anything has changed. The caller must then fall back to the
  * slow path, `Collection`.
@@ -20,8 +21,8 @@ export class InPlaceEditor extends CollectionReader {
    */
   begin(context: CommandContext, slot: Slot, key: Uint8Array): boolean {
     if (context.editRow === undefined || !this.find(context, slot, key)) return false;
-    // A value id from format level 2 may be shared by several collections. Only the slow path repairs that
-    // (`btree/value-id.ts`).
+    // A collection's pages are stored under its value id. Version 2 of the storage format (format level 2) could give
+    // several collections the same id, and only the slow path repairs that (`btree/value-id.ts`).
     if (hasLegacyId(this.head) && context.level >= LEVEL_3) return false;
     this.#slot = slot;
     this.#key = key;
@@ -30,20 +31,23 @@ export class InPlaceEditor extends CollectionReader {
   }
 
   /**
-   * Builds the edit that inserts a member into a tree in hash order. Call it after a `seek` that did not find the
-   * member.
+   * Builds the edit that inserts a member into a tree that is ordered by the members' hash codes. Call it after a
+   * `seek` that did not find the member.
    */
   inserting(member: Uint8Array, value: Uint8Array, tree: StoredTree = this.tree): PageEdit | undefined {
     return tree.inserting(this.hashed, member, value);
   }
 
-  /** Applies a command's only edit, which is in the first tree and changes its element count by `delta`. */
+  /** Applies a command's only edit, which changes the element count of the collection's first B+tree by `delta`. */
   change(edit: PageEdit, delta: number): void {
     this.recordEdit(0, edit, delta);
     this.save();
   }
 
-  /** Charges for the recorded edits and applies them. This is the command's first effect. */
+  /**
+   * Counts the recorded edits against the command's work limit, and applies them. The command has changed nothing
+   * before this call.
+   */
   save(): void {
     if (!this.context.charge(this.changedBytes)) throw new PageMissing("the command changes too much");
     this.changePages();
