@@ -81,14 +81,14 @@ export const bugs: readonly Bug[] = [
     what: "some processes look up all keys of a command in the slot of the first key",
     make: () => slotOfFirstKey,
     profile: "crashes",
-    foundBySeed: 1n,
+    foundBySeed: 2n,
   },
   {
     name: "flushdb-all",
     what: "FLUSHDB deletes the keys of all databases",
     make: () => allDatabasesFlushed,
     profile: "crashes",
-    foundBySeed: 3n,
+    foundBySeed: 2n,
   },
   {
     name: "swaps-forgotten",

@@ -62,7 +62,7 @@ export const notificationBugs: readonly Bug[] = [
       })),
     ...CACHES,
     profile: "network",
-    foundBySeed: 1n,
+    foundBySeed: 3n,
   },
   {
     name: "every-replica-notifies",

@@ -19,7 +19,7 @@ export const recoveryBugs: readonly Bug[] = [
     what: "a recovery discards a prepared batch although it was committed",
     make: () => patched(Repair, () => ({ shardsThatCommit: () => [] })),
     profile: LOST_QUORUM,
-    foundBySeed: 4n,
+    foundBySeed: 19n,
   },
   {
     name: "recovery-keeps-slots",
@@ -39,6 +39,6 @@ export const recoveryBugs: readonly Bug[] = [
         },
       })),
     profile: LOST_QUORUM,
-    foundBySeed: 6n,
+    foundBySeed: 7n,
   },
 ];
