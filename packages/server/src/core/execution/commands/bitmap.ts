@@ -190,7 +190,7 @@ function applyExtents(operation: Operation, into: Uint8Array, extents: readonly 
 
 type Source = readonly Extent[];
 
-/** What BITOP does for one name. `fill` computes the result in `into`, which is zeroed and as long as any source. */
+/** An operator of BITOP. `fill` computes the result in `into`, which is zeroed and has the longest source's length. */
 interface Combination {
   readonly level: number;
   readonly sourcesMin: 1 | 2;
